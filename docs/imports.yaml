@@ -25,7 +25,7 @@ packages:
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
   nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/erasepolicy, internal/placeholder,
-    internal/spelling, internal/statedir, nvme, pci]
+    internal/roster, internal/spelling, internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
   # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
@@ -67,7 +67,7 @@ packages:
   pci/sysfs/sysfstest: [pci/sysfs/recorded]
   # binds IOMMU groups to VFIO drivers for an owner and restores their drivers; no daemon uses it. Out of scope: selection rules,
   # erasing.
-  pci/vfio: [internal/pcibind, internal/statedir, pci, pci/sysfs]
+  pci/vfio: [internal/pcibind, internal/roster, internal/statedir, pci, pci/sysfs]
   # a simulated sysfs tree that responds to unbind and probe. Out of scope: decisions.
   pci/vfio/vfiotest: [internal/pcibind, pci, pci/sysfs/recorded]
 
@@ -114,6 +114,8 @@ packages:
   internal/placeholder: [pci]
   # replays recorded test cases, each as a separate test. Out of scope: the recordings.
   internal/recorded: []
+  # moves the records of nvme/pool and pci/vfio after a renumbering. Out of scope: the identity rule, I/O.
+  internal/roster: [internal/placeholder, pci]
   # "did you mean" suggestions and detection of look-alike characters. Out of scope: lists of valid names.
   internal/spelling: []
   # atomic file writes and locks for state directories. Out of scope: file formats.

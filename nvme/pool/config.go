@@ -62,6 +62,8 @@ type Terms struct {
 }
 
 // Scanner lists the PCI functions of the host. If the host cannot be read, it must return an error, not an empty list.
+//
+// A [Pool] also uses the method Identify of sysfs.FS to read slots and paths, and logs a warning if the Scanner lacks it.
 type Scanner interface {
 	Scan() ([]pci.Device, []pci.Warning, error)
 }

@@ -75,7 +75,7 @@ func (m *Manager) canExamine(o *observation) bool {
 }
 
 func (m *Manager) needsInspection(o *observation) bool {
-	if !m.canExamine(o) || o.movedFrom != "" {
+	if !m.canExamine(o) || o.movedFrom != "" || o.doubt != "" {
 		return false
 	}
 	isUndecided := o.saved.Admission == "" || o.saved.Policy != o.rule.policy
@@ -126,6 +126,8 @@ func (m *Manager) obstacle(o *observation) string {
 // identityObstacle describes a conflict between the drive and the ledger's entries, or returns "".
 func (m *Manager) identityObstacle(o *observation) string {
 	switch {
+	case o.doubt != "":
+		return o.doubt
 	case o.movedFrom != "":
 		return fmt.Sprintf("it is still allocated at its former address, %s, so its data is kept: move it back, or release it there and %s",
 			o.movedFrom, m.cfg.Terms.Adopt(o.address.String(), o.serial()))

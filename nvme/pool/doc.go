@@ -30,6 +30,13 @@
 // free drive that has changed or has lost its fingerprint is withdrawn: it is neither assigned nor erased until it is
 // adopted.
 //
+// # When PCI addresses change
+//
+// A [Pool] recognizes drives with [pci.Reidentify]. A drive keeps its owner or its pending erase at its new address, which
+// [Pool.List] shows. If the evidence is ambiguous, the drives concerned are neither assigned nor erased until an operator
+// binds them to the nvme driver. Another driver, such as vfio-pci, hides a drive's serial number. Such a drive counts as
+// unmoved if its position is unchanged, so a swap in place goes unseen. The ledger of a [Manager] must move its own entries.
+//
 // # Crashes and concurrency
 //
 // An attempt is saved before it destroys anything, and the next process resumes it. Each finished attempt adds a [Record].

@@ -12,7 +12,8 @@ import (
 type driveState struct {
 	Status
 	periodState
-	isSelected bool // a rule selected the drive in the last scan
+	isSelected bool   // a rule selected the drive in the last scan
+	doubt      string // why the address may have another drive than the ledger says; only a [Pool] sets it
 
 	identity Drive  // identity that was last read from the drive
 	plugged  string // result of Machine.Plugged when identity was read; identity is valid only while that is unchanged

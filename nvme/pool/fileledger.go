@@ -1,13 +1,16 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"reflect"
 	"sync"
 
+	"github.com/go-cyborg/cyborg/internal/roster"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -15,18 +18,21 @@ import (
 // ledgerVersion is the format of ledger.json.
 const ledgerVersion = 1
 
-// fileLedger is the [Ledger] of a [Pool]. It identifies devices by address. Leases are unnecessary, because only one
+// fileLedger is the [Ledger] of a [Pool]. It keeps its rows by address. Leases are unnecessary, because only one
 // process can lock the directory, and that process runs one job per drive.
 type fileLedger struct {
 	dir stateDir
 
-	mu   sync.Mutex
-	rows ledgerRows
+	mu        sync.Mutex
+	rows      ledgerRows
+	functions roster.Roster
 }
 
 type ledgerContent struct {
 	Version int        `json:"version"`
 	Drives  ledgerRows `json:"drives"`
+	// Functions holds the evidence by which the drives are recognized. Earlier releases ignore and drop it.
+	Functions roster.Roster `json:"functions,omitempty"`
 }
 
 type ledgerRows map[string]ledgerRow
@@ -36,6 +42,10 @@ type ledgerRow struct {
 	State     nvme.State `json:"state"`
 	Owner     Owner      `json:"owner,omitzero"`
 	Withdrawn bool       `json:"withdrawn,omitempty"`
+	// Device is the row's [Entry.Device], which a move does not change. If it is "", the address serves.
+	Device string `json:"device,omitempty"`
+	// FormerAddresses lists the addresses that the drive has left since Owner got it.
+	FormerAddresses []string `json:"former_addresses,omitempty"`
 }
 
 // binding returns the row's [Entry.Binding]. Each assignment has a different owner.
@@ -59,6 +69,7 @@ func (l *fileLedger) load() error {
 		return fmt.Errorf("%s has version %d; this release reads version %d", path, content.Version, ledgerVersion)
 	}
 	l.rows = content.Drives
+	l.functions = content.Functions
 	return nil
 }
 
@@ -68,13 +79,22 @@ func (l *fileLedger) update(change func(ledgerRows) error) error {
 	defer l.mu.Unlock()
 	rows := ledgerRows{}
 	maps.Copy(rows, l.rows)
-	if err := change(rows); err != nil || maps.Equal(rows, l.rows) {
+	if err := change(rows); err != nil {
 		return err
 	}
-	if err := writeJSON(l.dir.file(ledgerFile), ledgerContent{ledgerVersion, rows}); err != nil {
+	return l.saveLocked(rows, l.functions)
+}
+
+func (l *fileLedger) saveLocked(rows ledgerRows, functions roster.Roster) error {
+	areRowsEqual := maps.EqualFunc(rows, l.rows, func(a, b ledgerRow) bool { return reflect.DeepEqual(a, b) })
+	if areRowsEqual && reflect.DeepEqual(functions, l.functions) {
+		return nil
+	}
+	if err := writeJSON(l.dir.file(ledgerFile), ledgerContent{ledgerVersion, rows, functions}); err != nil {
 		return err
 	}
 	l.rows = rows
+	l.functions = functions
 	return nil
 }
 
@@ -82,10 +102,10 @@ func (l *fileLedger) snapshot() Snapshot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	entries := map[pci.Address]Entry{}
-	for device, row := range l.rows {
-		if address, err := pci.ParseAddress(device); err == nil {
+	for text, row := range l.rows {
+		if address, err := pci.ParseAddress(text); err == nil {
 			entries[address] = Entry{
-				Device: device, State: row.State, Drive: row.Drive, Owner: row.Owner, Binding: row.binding(), Withdrawn: row.Withdrawn,
+				Device: cmp.Or(row.Device, text), State: row.State, Drive: row.Drive, Owner: row.Owner, Binding: row.binding(), Withdrawn: row.Withdrawn,
 				HasOwner: row.State == nvme.Allocated, Held: row.State != nvme.Available,
 			}
 		}
@@ -98,75 +118,87 @@ func (l *fileLedger) register(candidates []Candidate) error {
 	return l.update(func(rows ledgerRows) error {
 		isCandidate := map[string]bool{}
 		for _, c := range candidates {
-			device := c.Decision.Device.Address.String()
-			row, exists := rows[device]
+			address := c.Decision.Device.Address.String()
+			row, exists := rows[address]
 			if !exists {
 				row.State = nvme.PendingCleaning
+				row.Device = rows.chooseDevice(address)
 			}
 			row.Drive, row.Withdrawn = c.Drive, c.Withdrawn
-			rows[device], isCandidate[device] = row, true
+			rows[address], isCandidate[address] = row, true
 		}
-		maps.DeleteFunc(rows, func(device string, row ledgerRow) bool { return row.State == nvme.Available && !isCandidate[device] })
+		maps.DeleteFunc(rows, func(address string, row ledgerRow) bool { return row.State == nvme.Available && !isCandidate[address] })
 		return nil
 	})
 }
 
-func (rows ledgerRows) apply(device string, event nvme.Event) error {
-	row := rows[device]
+func (rows ledgerRows) apply(address string, event nvme.Event) error {
+	row := rows[address]
 	next, err := row.State.Next(event)
 	if err != nil {
-		return &RefusedError{Device: device, State: row.State, Reason: err.Error()}
+		return &RefusedError{Device: address, State: row.State, Reason: err.Error()}
 	}
 	row.State = next
-	rows[device] = row
+	rows[address] = row
 	return nil
 }
 
-func (l *fileLedger) apply(device string, event nvme.Event) error {
-	return l.update(func(rows ledgerRows) error { return rows.apply(device, event) })
+func (l *fileLedger) apply(address string, event nvme.Event) error {
+	return l.update(func(rows ledgerRows) error { return rows.apply(address, event) })
 }
 
 // moveTo applies an event unless the device is already in the target state.
 func (l *fileLedger) moveTo(device string, target nvme.State, event nvme.Event) error {
 	return l.update(func(rows ledgerRows) error {
-		if rows[device].State == target {
+		address := rows.findAddress(device)
+		if address == "" {
+			return &RefusedError{Device: device, Reason: "it is not in the ledger"}
+		}
+		if rows[address].State == target {
 			return nil
 		}
-		return rows.apply(device, event)
+		return rows.apply(address, event)
 	})
 }
 
-func (l *fileLedger) assign(device string, owner Owner) error {
+func (l *fileLedger) assign(address string, owner Owner) error {
 	return l.update(func(rows ledgerRows) error {
-		row := rows[device]
+		row := rows[address]
 		row.Owner = owner
-		rows[device] = row
-		return rows.apply(device, nvme.EventBind)
+		row.FormerAddresses = nil
+		rows[address] = row
+		return rows.apply(address, nvme.EventBind)
 	})
 }
 
 // release ends the owner's assignment. If the drive holds the owner's data, the release is recorded even if the ledger
 // lacks the assignment.
-func (l *fileLedger) release(device string, owner Owner, isDataOwner bool) error {
+func (l *fileLedger) release(address string, owner Owner, isDataOwner bool) error {
 	return l.update(func(rows ledgerRows) error {
-		row, exists := rows[device]
+		if current := rows.findMoved(address, owner); current != "" {
+			if rows.countDrives(owner) > 1 { // the call may repeat the release of another drive
+				return rows.checkUnmoved(address, owner)
+			}
+			return rows.apply(current, nvme.EventRelease)
+		}
+		row, exists := rows[address]
 		if exists && isDataOwner {
 			row.Owner = owner
-			rows[device] = row
+			rows[address] = row
 		}
-		if row.State != nvme.Allocated || row.Owner != owner {
+		if !row.isAllocatedTo(owner) {
 			return nil
 		}
-		return rows.apply(device, nvme.EventRelease)
+		return rows.apply(address, nvme.EventRelease)
 	})
 }
 
-func (l *fileLedger) forget(device string) error {
+func (l *fileLedger) forget(address string) error {
 	return l.update(func(rows ledgerRows) error {
-		if state := rows[device].State; state != nvme.Failed {
-			return &RefusedError{Device: device, State: state, Reason: "only a failed drive can be forgotten"}
+		if state := rows[address].State; state != nvme.Failed {
+			return &RefusedError{Device: address, State: state, Reason: "only a failed drive can be forgotten"}
 		}
-		delete(rows, device)
+		delete(rows, address)
 		return nil
 	})
 }
@@ -174,7 +206,7 @@ func (l *fileLedger) forget(device string) error {
 func (l *fileLedger) State(_ context.Context, device string) (nvme.State, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.rows[device].State, nil
+	return l.rows[l.rows.findAddress(device)].State, nil
 }
 
 func (l *fileLedger) Begin(_ context.Context, device, _ string) error {

@@ -45,6 +45,8 @@ type Manager struct {
 	archive Archive // nil if the ledger has none
 	log     *slog.Logger
 
+	showsAddresses bool // [Status.Device] is the address, by which the callers of a [Pool] name devices
+
 	readSlots    chan struct{} // semaphore that limits how many drives are read in full at once
 	statusSignal chan struct{} // wakes the status publisher
 	sendSignal   chan struct{} // wakes the record sender

@@ -30,6 +30,7 @@ type observation struct {
 	// formerOwner is the entry as the ledger has it, if its owner had a drive that the present one has replaced.
 	formerOwner *Entry
 
+	doubt     string        // see driveState.doubt
 	movedFrom string        // another address at which this drive is allocated
 	users     []string      // users on the host
 	usedAt    time.Time     // last known use by the host
@@ -52,10 +53,14 @@ func (o *observation) isReplaced() bool {
 }
 
 // isPresent reports whether the drive listed in the ledger still appears to be at its address.
-func (o *observation) isPresent() bool { return o.isSelected() && !o.isReplaced() && o.movedFrom == "" }
+func (o *observation) isPresent() bool {
+	return o.isSelected() && !o.isReplaced() && o.movedFrom == "" && o.doubt == ""
+}
 
 // isFreeAndInPlace reports whether the ledger lists the drive as free, and the drive is still at its address.
-func (o *observation) isFreeAndInPlace() bool { return o.isFree() && o.isSelected() && !o.isReplaced() }
+func (o *observation) isFreeAndInPlace() bool {
+	return o.isFree() && o.isSelected() && !o.isReplaced() && o.doubt == ""
+}
 
 func (o *observation) subsystemKey() string {
 	return cmp.Or(o.saved.Serial, o.serial(), o.address.String())
@@ -148,6 +153,7 @@ func (m *Manager) logNewWarnings(warnings []pci.Warning) {
 func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.Address]Entry, mode scanMode) *observation {
 	device := selected.decision.Device
 	o := &observation{match: selected, address: device.Address, observedAt: time.Now(), entry: entries[device.Address], current: m.identify(device)}
+	o.doubt = m.drive(o.address).doubt
 	m.correctFormerDrive(o)
 	o.movedFrom = m.findFormerAllocation(ctx, o, entries)
 	o.silence = m.trackSilence(o)

@@ -141,7 +141,7 @@ func (m *Manager) observeUnowned(ctx context.Context, address, serial string) (*
 		return nil, o.refuse("it cannot be identified: bind it to the nvme driver")
 	case o.serial() != serial:
 		return nil, &nvme.IdentityError{Want: serial, Have: o.serial()}
-	case o.movedFrom != "" || o.isForeign():
+	case o.movedFrom != "" || o.doubt != "" || o.isForeign():
 		return nil, o.refuse(m.identityObstacle(o))
 	case o.isReplaced():
 		return nil, o.refuse(m.identityObstacle(o) + "; to remove the former drive, " + m.cfg.Terms.Forget(o.entry.Device))

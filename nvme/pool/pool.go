@@ -12,7 +12,8 @@ import (
 )
 
 // Pool assigns a host's drives to owners and erases them in between. It keeps all state in [Config.Dir], and every change
-// is on disk when its method returns. Drives are named by PCI address. A Pool is safe for concurrent use.
+// is on disk when its method returns. Drives are named by their current PCI address. A Pool is
+// safe for concurrent use.
 type Pool struct {
 	manager *Manager
 	ledger  *fileLedger
@@ -20,15 +21,23 @@ type Pool struct {
 	wake    chan struct{}
 	closed  <-chan struct{}
 	close   func()
+
+	// settledBus is the last scan, if all held drives were found in it. turn guards it.
+	settledBus []pci.Sighting
 }
 
 // Open scans the host, resumes interrupted erases, and keeps polling until [Pool.Close]. ctx limits only the first scan.
 // Open returns [ErrLocked] if another process is using the state directory.
 func Open(ctx context.Context, cfg Config) (*Pool, error) {
 	p := &Pool{ledger: &fileLedger{dir: stateDir(cfg.Dir)}, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	cfg.Terms = p.ledger.translateTerms(cfg.withDefaults().Terms)
 	var err error
 	if p.manager, err = NewManager(cfg, p.ledger); err != nil {
 		return nil, err
+	}
+	p.manager.showsAddresses = true
+	if _, ok := cfg.Scanner.(identifier); !ok {
+		p.manager.log.Warn("the scanner has no Identify method, so a drive whose serial number is hidden is recognized only by its address")
 	}
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	awaitManager, err := p.manager.Start(background, func() { signal(p.wake) })
@@ -45,6 +54,7 @@ func Open(ctx context.Context, cfg Config) (*Pool, error) {
 		awaitManager()
 	})
 	if err = p.ledger.load(); err == nil {
+		p.manager.linkCheckpoints(p.ledger.snapshot().Entries)
 		err = p.runPass(ctx)
 	}
 	if err != nil {
@@ -63,7 +73,7 @@ func (p *Pool) List() []Status { return p.manager.listOwnStatus() }
 
 // Assign verifies the fingerprint of a clean drive and gives the drive to owner. Each assignment must use a different
 // owner value. Repeating the call for the current owner succeeds. Assign returns a [*RefusedError] if the drive is not
-// assignable.
+// assignable, if owner's drive has left the address, or if a renumbering leaves in doubt which drive is there.
 //
 // Call Assign before binding the drive to vfio-pci. A drive that is not bound to the nvme driver cannot be read, so
 // Assign would rely on the previous check.
@@ -78,8 +88,13 @@ func (p *Pool) Assign(ctx context.Context, address string, owner Owner) error {
 		if err := cmp.Or(p.runPass(ctx), ctx.Err()); err != nil {
 			return err
 		}
+		if err := p.ledger.currentRows().checkUnmoved(at.String(), owner); err != nil {
+			return err
+		}
 		d := p.manager.drive(at)
 		switch {
+		case d.doubt != "":
+			return &RefusedError{Device: d.Address, State: d.State, Reason: d.doubt}
 		case d.State == nvme.Allocated && d.Owner == owner && d.isSelected && d.Reason == "":
 			return nil
 		case !d.isSelected:
@@ -112,6 +127,8 @@ func (p *Pool) recordBind(at pci.Address, l location, owner Owner) error {
 // Release ends an assignment and schedules the erase. If owner does not have the drive, Release does nothing and returns
 // nil, so a late or repeated call cannot erase the next owner's data. An owner that is missing from a restored ledger
 // still has its drive; see [Status.DataOwner].
+//
+// An owner with one drive may also name it by a former address. An owner with several then gets a [*RefusedError].
 func (p *Pool) Release(ctx context.Context, address string, owner Owner) error {
 	return p.changeDrive(ctx, address, func(at pci.Address) error {
 		isDataOwner := owner != Owner{} && p.manager.drive(at).DataOwner == owner
@@ -186,6 +203,9 @@ func (p *Pool) poll(ctx context.Context) {
 }
 
 func (p *Pool) runPass(ctx context.Context) error {
+	if err := p.followDrives(); err != nil {
+		return err
+	}
 	if err := p.manager.Reconcile(ctx, p.ledger.snapshot()); err != nil {
 		return err
 	}

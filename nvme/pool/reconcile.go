@@ -77,7 +77,7 @@ func (m *Manager) observeLedger(ctx context.Context) ([]*observation, error) {
 		if entry.ManagedBy != "" {
 			continue
 		}
-		o := &observation{address: address, entry: entry}
+		o := &observation{address: address, entry: entry, doubt: m.drive(address).doubt}
 		if i := slices.IndexFunc(selected, func(o *observation) bool { return o.address == address }); i >= 0 {
 			o = selected[i]
 		}
@@ -203,7 +203,7 @@ func (m *Manager) handleDirty(ctx context.Context, o *observation) {
 // handleMissing fails the erase of a drive that was replaced or has been missing for [blockedLimit].
 func (m *Manager) handleMissing(o *observation) {
 	reason := "no drive is at its address, or no rule of " + m.cfg.Terms.DeviceSpec + " selects it"
-	if o.isSelected() {
+	if o.isSelected() || o.doubt != "" {
 		reason = m.identityObstacle(o)
 	}
 	missingFor := m.setBlocked(o.address, reason)

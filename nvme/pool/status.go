@@ -96,8 +96,12 @@ func (m *Manager) listOwnStatus() []Status {
 	defer m.mu.Unlock()
 	list := make([]Status, 0, len(m.drives))
 	for _, d := range m.drives {
+		status := d.Status
+		if m.showsAddresses && status.Device != "" {
+			status.Device = status.Address
+		}
 		if d.isSelected || d.Device != "" {
-			list = append(list, d.Status)
+			list = append(list, status)
 		}
 	}
 	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Address, b.Address) })

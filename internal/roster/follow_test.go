@@ -1,0 +1,130 @@
+package roster
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// layout gives the bus of each of three drives. Zero means that the drive is absent.
+type layout [3]uint8
+
+func listLayouts() (layouts []layout) {
+	const buses = 5
+	for n := range uint8(buses * buses * buses) {
+		l := layout{n % buses, n / buses % buses, n / buses / buses}
+		used := slices.DeleteFunc(slices.Sorted(slices.Values(l[:])), func(bus uint8) bool { return bus == 0 })
+		if count := len(used); len(slices.Compact(used)) == count {
+			layouts = append(layouts, l)
+		}
+	}
+	return layouts
+}
+
+func (l layout) sight(showsSerials bool) (present []pci.Sighting) {
+	for drive, bus := range l {
+		s := pci.Sighting{Address: pci.Address{Bus: bus}, Identity: pci.Identity{IDs: "144d:a824", IsDrive: true}}
+		if showsSerials {
+			s.DriveSerial = fmt.Sprint("S", drive)
+		}
+		if bus != 0 {
+			present = append(present, s)
+		}
+	}
+	return present
+}
+
+// caller keeps a roster and the addresses of its records.
+type caller struct {
+	roster Roster
+	held   []pci.Address
+}
+
+func (c *caller) follow(t *testing.T, present []pci.Sighting) Outcome {
+	t.Helper()
+	isHeld := map[pci.Address]bool{}
+	for _, address := range c.held {
+		isHeld[address] = true
+	}
+	outcome := c.roster.Follow(present, isHeld)
+	for i, from := range c.held {
+		if to, hasMoved := outcome.Moves[from]; hasMoved {
+			c.held[i] = to
+		}
+	}
+	text, err := json.Marshal(outcome.Roster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.roster = nil
+	if err := json.Unmarshal(text, &c.roster); err != nil {
+		t.Fatal(err)
+	}
+	for i := 1; i < len(c.roster); i++ {
+		if c.roster[i-1].Address == c.roster[i].Address {
+			t.Fatalf("got %s, want each address once", text)
+		}
+	}
+	return outcome
+}
+
+func TestDoubtLastsUntilSerialNumbersSettleIt(t *testing.T) {
+	t.Parallel()
+	for _, l := range listLayouts() {
+		c := caller{held: []pci.Address{{Bus: 2}, {Bus: 3}}}
+		c.follow(t, layout{2, 3, 1}.sight(true))
+		first := c.follow(t, l.sight(false))
+		again := c.follow(t, l.sight(false))
+		if len(again.Moves) > 0 {
+			t.Errorf("%v: a repetition moved %v, want no move", l, again.Moves)
+		}
+		if !reflect.DeepEqual(again.Missing, first.Missing) {
+			t.Errorf("%v: a repetition misses %v, want %v", l, again.Missing, first.Missing)
+		}
+		settled := c.follow(t, l.sight(true))
+		for drive, address := range c.held {
+			isMissing := slices.ContainsFunc(settled.Missing, func(m Missing) bool { return m.Address == address })
+			if isAbsent := l[drive] == 0; isMissing != isAbsent {
+				t.Errorf("%v: drive %d is missing: %t, want %t", l, drive, isMissing, isAbsent)
+			}
+			if want := (pci.Address{Bus: l[drive]}); !isMissing && address != want {
+				t.Errorf("%v: drive %d is at %s, want %s", l, drive, address, want)
+			}
+		}
+	}
+}
+
+func TestDriveOfAnotherModelIsNotTakenForTheHeldOne(t *testing.T) {
+	t.Parallel()
+	c := caller{held: []pci.Address{{Bus: 1}}}
+	c.follow(t, layout{1}.sight(true))
+	other := layout{1}.sight(false)
+	other[0].IDs = "8086:0a54"
+	if missing := c.follow(t, other).Missing; len(missing) != 1 {
+		t.Errorf("got %v, want the drive to be missing", missing)
+	}
+}
+
+func TestVirtualFunctionFollowsItsParentWhileDisabled(t *testing.T) {
+	t.Parallel()
+	sightCard := func(bus uint8) []pci.Sighting {
+		parent := pci.Address{Bus: bus}
+		return []pci.Sighting{
+			{Address: parent, Identity: pci.Identity{IDs: "8086:1572", Slot: "1/00.0"}},
+			{Address: pci.Address{Bus: bus, Slot: 2}, Parent: &parent, Identity: pci.Identity{IDs: "8086:154c"}},
+		}
+	}
+	c := caller{held: []pci.Address{{Bus: 1, Slot: 2}}}
+	c.follow(t, sightCard(1))
+	c.follow(t, sightCard(2)[:1])
+	if missing := c.follow(t, sightCard(2)).Missing; missing != nil {
+		t.Errorf("got %v, want nothing to be missing", missing)
+	}
+	if want := (pci.Address{Bus: 2, Slot: 2}); c.held[0] != want {
+		t.Errorf("the function is at %s, want %s", c.held[0], want)
+	}
+}
