@@ -14,7 +14,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/go-cyborg/cyborg/internal/roster"
 	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // ErrInUse means that a process, such as a guest, has a group open. Try again after the process has exited.
@@ -31,20 +33,27 @@ type Config struct {
 	Root string
 	// Kernel replaces the running kernel in tests; see package vfiotest.
 	Kernel Kernel
-	// Logger receives the results of crash recovery, and a warning if modules.alias is missing. If nil, logs are discarded.
+	// Logger receives the results of crash recovery, and warnings of changed addresses and a missing modules.alias.
+	// If nil, logs are discarded.
 	Logger *slog.Logger
+	// RunsCleanup declares that the caller runs each function's [pci.Decision.Cleanup] before it gives the function to a
+	// new owner. By default, a function with a cleanup command gets no new owner.
+	RunsCleanup bool
 }
 
 // Binder gives IOMMU groups to owners. It is safe for concurrent use and runs one operation at a time. A context stops
 // an operation only between steps, because the kernel cannot cancel a change of driver.
 type Binder struct {
-	host      host
-	bootID    string
-	statePath string
+	host        host
+	bootID      string
+	statePath   string
+	runsCleanup bool
 
-	mu       sync.Mutex
-	lock     io.Closer // nil after Close
-	bindings map[string]binding
+	mu         sync.Mutex
+	lock       io.Closer // nil after Close
+	state      state
+	missing    []roster.Missing // the owned functions that the last scan did not find
+	settledBus []pci.Sighting   // the last scan, if it found all owned functions
 }
 
 // Open locks the state directory and restores the groups whose Bind or Restore was interrupted. If a group cannot be
@@ -63,18 +72,24 @@ func Open(cfg Config) (*Binder, error) {
 	}
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	b := &Binder{host: newHost(root, cfg.Kernel, log), bootID: strings.TrimSpace(string(bootID)), statePath: filepath.Join(cfg.Dir, stateFile)}
+	b.runsCleanup = cfg.RunsCleanup
 	if b.lock, err = statedir.Lock(cfg.Dir); err != nil {
 		return nil, err
 	}
-	if b.bindings, err = loadBindings(b.statePath); err != nil {
+	if b.state, err = loadState(b.statePath); err != nil {
 		return nil, errors.Join(err, b.Close())
+	}
+	if len(b.state.Bindings) > 0 {
+		if err := b.followFunctions(); err != nil {
+			log.Error("cannot check whether pci addresses have changed; binds fail until the check succeeds", "error", err)
+		}
 	}
 	b.restoreInterrupted(log)
 	return b, nil
 }
 
 func (b *Binder) restoreInterrupted(log *slog.Logger) {
-	for address, r := range b.bindings {
+	for address, r := range b.state.Bindings {
 		if r.Complete {
 			continue
 		}
@@ -97,29 +112,47 @@ func (b *Binder) Close() error {
 	return lock.Close()
 }
 
-// Owners maps the address of each function that has an owner to that owner.
+// Owners maps the current address of each function that has an owner to that owner.
 func (b *Binder) Owners() map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	owners := map[string]string{}
-	for _, r := range b.bindings {
-		for _, f := range r.Functions {
-			owners[f.Address] = r.Owner
-		}
-	}
-	return owners
+	return b.state.mapOwners()
 }
 
-// Check returns a copy of groups in which [Group.Err] is also set if the host depends on a function, or if a function's
-// VFIO driver is not loaded. It changes nothing. Use it to avoid offering groups that [Binder.Bind] would refuse.
+// Check returns a copy of groups in which [Group.Err] is also set if the host depends on a function, if a function's
+// VFIO driver is not loaded, if nobody runs its cleanup command, or if it may be an owner's renumbered function. It changes
+// no driver. Use it to avoid offering groups that [Binder.Bind] would refuse.
 func (b *Binder) Check(groups []Group) []Group {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var followErr error
+	mayHaveMoves := len(b.state.Bindings) > 0 || len(b.missing) > 0
+	if b.lock != nil && mayHaveMoves {
+		followErr = b.followFunctions()
+	}
 	groups, tables := slices.Clone(groups), b.host.newTables()
 	for i, g := range groups {
-		if g.Err == nil {
-			_, groups[i].Err = b.host.plan(g, tables)
+		err := cmp.Or(g.Err, followErr, b.checkIdentified(g, g.listAddresses()), b.checkCleanup(g))
+		if err == nil {
+			_, err = b.host.plan(g, tables)
 		}
+		groups[i].Err = err
 	}
 	return groups
+}
+
+// checkCleanup refuses a free function whose cleanup command nobody runs. An owner keeps the functions that it has.
+func (b *Binder) checkCleanup(g Group) error {
+	if b.runsCleanup {
+		return nil
+	}
+	for _, f := range g.Functions {
+		if f.Cleanup != nil && b.state.mapOwners()[f.Device.Address.String()] == "" {
+			return &RefusedError{f.Device.Address, "this program does not run the cleanup_command of its rule; " +
+				"remove the key, or run the command and set vfio.Config.RunsCleanup"}
+		}
+	}
+	return nil
 }
 
 // Bind gives a group to owner. It checks the group against a new scan first. An owner is any nonempty string and can have
@@ -141,6 +174,12 @@ func (b *Binder) Bind(ctx context.Context, owner string, g Group) (nodes []strin
 	}
 	g, members, err := b.host.inspect(g)
 	if err != nil {
+		return nil, err
+	}
+	if err := b.followFunctions(); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(b.checkIdentified(g, members), b.state.checkUnmoved(owner, g), b.checkCleanup(g)); err != nil {
 		return nil, err
 	}
 	earlier, err := b.findBindings(owner, g, members)
@@ -167,7 +206,7 @@ func (b *Binder) Bind(ctx context.Context, owner string, g Group) (nodes []strin
 // findBindings returns the bindings that include a member of g's IOMMU group. They must all belong to owner.
 func (b *Binder) findBindings(owner string, g Group, members []string) ([]binding, error) {
 	var found []binding
-	for _, r := range b.bindings {
+	for _, r := range b.state.Bindings {
 		if !slices.ContainsFunc(members, r.contains) {
 			continue
 		}
@@ -214,7 +253,7 @@ func (b *Binder) Restore(ctx context.Context, owner string) error {
 		return fs.ErrClosed
 	}
 	var errs []error
-	for _, r := range b.bindings {
+	for _, r := range b.state.Bindings {
 		if r.Owner != owner {
 			continue
 		}
@@ -223,7 +262,10 @@ func (b *Binder) Restore(ctx context.Context, owner string) error {
 		}
 		errs = append(errs, b.restore(r))
 	}
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return b.updateState(func(s *state) { delete(s.FormerAddresses, owner) })
 }
 
 func (b *Binder) restore(r binding) error {
@@ -245,5 +287,5 @@ func (b *Binder) restore(r binding) error {
 			return err
 		}
 	}
-	return b.updateState(func(all map[string]binding) { delete(all, r.key()) })
+	return b.updateState(func(s *state) { delete(s.Bindings, r.key()) })
 }

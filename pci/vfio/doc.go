@@ -11,6 +11,15 @@
 // driver, or if there is no real IOMMU. Unless [Group.AllowHostUse] is set, Bind also refuses functions that the host
 // depends on, as sysfs.FS.HostUses finds them. The package erases nothing; see package nvme/pool for drives.
 //
+// The members of a set form one [Group], so one owner gets all or none. An incomplete set is refused. So is a function
+// whose rule has a cleanup command, unless [Config.RunsCleanup] is set.
+//
+// # When PCI addresses change
+//
+// A function keeps its owner at its new address, which [Binder.Owners] shows; [pci.Reidentify] recognizes it. Bind refuses
+// that owner the former address. If the evidence is ambiguous, Bind refuses all candidates until the change is undone or
+// [Binder.Restore] ends the ownership. A swap of two cards that show no serial numbers goes unseen.
+//
 // # Which driver
 //
 // If a function's driver_override names a VFIO driver, Bind uses that driver. Otherwise it takes the closest vfio_pci

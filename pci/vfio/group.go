@@ -1,13 +1,15 @@
 package vfio
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Group is the selected part of an IOMMU group, which is the smallest unit that can be given to an owner.
+// Group is the selected part of an IOMMU group, which is the smallest unit that can be given to an owner. The IOMMU
+// groups of the members of a [pci.Set] form one Group.
 type Group struct {
 	// Functions holds at least one function, in address order. Name a group by an address, because group numbers can
 	// change at boot.
@@ -18,6 +20,8 @@ type Group struct {
 	Err error
 	// AllowHostUse lets [Binder.Bind] take functions that the host depends on, which can cut off its network or disks.
 	AllowHostUse bool
+	// Sets holds the sets whose members are among Functions.
+	Sets []pci.Set `json:",omitempty"`
 }
 
 // RefusedError means that a group cannot be bound safely.
@@ -42,7 +46,7 @@ func Groups(selection pci.Selection) []Group {
 			parents[*d.Parent] = true
 		}
 		number := groupNumber(d)
-		if decision.Verdict != pci.Selected || d.Class.IsForwardingBridge() {
+		if !isAssignable(decision) {
 			others[number] = append(others[number], d)
 			continue
 		}
@@ -54,10 +58,16 @@ func Groups(selection pci.Selection) []Group {
 		groups[i].Functions = append(groups[i].Functions, decision)
 	}
 	delete(others, noGroup)
+	for _, set := range selection.Sets {
+		groups = joinSet(groups, set)
+	}
 	for i := range groups {
 		g := &groups[i]
-		unselected := others[groupNumber(g.Functions[0].Device)]
-		g.Err = g.check(unselected, parents)
+		var unselected []pci.Device
+		for _, number := range g.listNumbers() {
+			unselected = append(unselected, others[number]...)
+		}
+		g.Err = cmp.Or(g.checkSets(), g.check(unselected, parents))
 		for _, d := range unselected {
 			if d.HasVFIODriver() {
 				g.Exposed = append(g.Exposed, d.Address)
@@ -65,6 +75,29 @@ func Groups(selection pci.Selection) []Group {
 		}
 	}
 	return groups
+}
+
+// isAssignable reports whether a function is an endpoint that is selected, alone or in a set.
+func isAssignable(d pci.Decision) bool {
+	isSelected := d.Verdict == pci.Selected || d.Verdict == pci.Member
+	return isSelected && !d.Device.Class.IsForwardingBridge()
+}
+
+// listNumbers returns the number of each of the functions' IOMMU groups once.
+func (g Group) listNumbers() (numbers []int) {
+	for _, f := range g.Functions {
+		if number := groupNumber(f.Device); !slices.Contains(numbers, number) {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+func (g Group) listAddresses() (addresses []string) {
+	for _, f := range g.Functions {
+		addresses = append(addresses, f.Device.Address.String())
+	}
+	return addresses
 }
 
 // isReady reports whether a guest can open a function with its current driver. A vGPU must stay on NVIDIA's driver, even
@@ -107,19 +140,24 @@ func (g Group) refuse(reason string) error { return &RefusedError{g.Address(), r
 // Address returns the address of the group's first function.
 func (g Group) Address() pci.Address { return g.Functions[0].Device.Address }
 
-// DeviceNodes returns the files that a process must open to use the group: the VFIO container and the group file. They
+// DeviceNodes returns the files that a process must open to use the group: the VFIO container and each group file. They
 // exist while the group is bound. The result is nil if there is no IOMMU.
 func (g Group) DeviceNodes() []string {
-	number := groupNumber(g.Functions[0].Device)
-	if number == noGroup || g.Functions[0].Device.NoIOMMU {
+	numbers := g.listNumbers()
+	if slices.Contains(numbers, noGroup) || g.Functions[0].Device.NoIOMMU {
 		return nil
 	}
-	return []string{"/dev/vfio/vfio", fmt.Sprintf("/dev/vfio/%d", number)}
+	nodes := []string{"/dev/vfio/vfio"}
+	for _, number := range numbers {
+		nodes = append(nodes, fmt.Sprintf("/dev/vfio/%d", number))
+	}
+	return nodes
 }
 
 // refresh returns the group as it is in a newer scan.
 func (g Group) refresh(devices []pci.Device) (Group, error) {
 	selection := pci.Selector{}.Select(devices)
+	selection.Sets = g.Sets
 	for _, f := range g.Functions {
 		i := slices.IndexFunc(selection.Decisions, func(d pci.Decision) bool { return d.Device.Address == f.Device.Address })
 		if i < 0 || modelID(selection.Decisions[i].Device) != modelID(f.Device) {
@@ -133,7 +171,7 @@ func (g Group) refresh(devices []pci.Device) (Group, error) {
 	}
 	groups := Groups(selection)
 	if len(groups) != 1 || len(groups[0].Functions) != len(g.Functions) {
-		return Group{}, g.refuse("the functions are not selected endpoints of one IOMMU group; scan the host again")
+		return Group{}, g.refuse("the functions are not selected endpoints of one IOMMU group or set; scan the host again")
 	}
 	groups[0].AllowHostUse = g.AllowHostUse
 	return groups[0], groups[0].Err

@@ -53,7 +53,7 @@ func (h host) function(address string) pcibind.Function {
 	return pcibind.Function{Sysfs: h.sysfs, Address: address, Write: h.kernel.WriteAttribute}
 }
 
-// inspect checks g against a new scan. It returns the current group and the addresses of all members of the IOMMU group.
+// inspect checks g against a new scan. It returns the current group and the addresses of all members of its IOMMU groups.
 // A scan omits functions that do not respond, so the members and the number of virtual functions are read separately.
 func (h host) inspect(g Group) (_ Group, members []string, _ error) {
 	devices, _, err := sysfs.New(h.sysfs).Scan()
@@ -69,17 +69,31 @@ func (h host) inspect(g Group) (_ Group, members []string, _ error) {
 	if g, err = g.refresh(devices); err != nil {
 		return g, nil, err
 	}
-	entries, err := os.ReadDir(h.function(g.Address().String()).Path("iommu_group/devices"))
-	if err != nil {
+	if members, err = h.listMembers(g); err != nil {
 		return g, nil, err
 	}
-	for _, e := range entries {
-		if !slices.ContainsFunc(devices, func(d pci.Device) bool { return d.Address.String() == e.Name() }) {
-			return g, nil, g.refuse(e.Name() + " in its IOMMU group cannot be read; check the kernel log")
+	for _, member := range members {
+		if !slices.ContainsFunc(devices, func(d pci.Device) bool { return d.Address.String() == member }) {
+			return g, nil, g.refuse(member + " in its IOMMU group cannot be read; check the kernel log")
 		}
-		members = append(members, e.Name())
 	}
 	return g, members, h.checkNoVFs(g)
+}
+
+func (h host) listMembers(g Group) (members []string, _ error) {
+	for _, address := range g.listAddresses() {
+		if slices.Contains(members, address) {
+			continue
+		}
+		entries, err := os.ReadDir(h.function(address).Path("iommu_group/devices"))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			members = append(members, e.Name())
+		}
+	}
+	return members, nil
 }
 
 func (h host) checkNoVFs(g Group) error {
