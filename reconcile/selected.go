@@ -16,9 +16,27 @@ import (
 // caller erases it and sets its State to [StateAvailable]: it cannot be bound, and it stays in the inventory even if it
 // is missing from reports.
 //
+// A card or set whose rule has a cleanup command is withheld: it becomes a stub, whose [Device.Fault] gives the cause. It
+// gets no new guest, and its holder keeps it. A caller that runs the command uses [FromPCIWithCleanup].
+//
+// The report names devices by address. A caller that stores it across reboots must first move the stored devices whose
+// addresses have changed; see [pci.Reidentify].
+//
 // FromPCI fails if host is empty or [pci.Selection.Err] is not nil. It then returns no devices, because a partial
 // report would remove the refused devices from the inventory.
 func FromPCI(host string, s pci.Selection) ([]Device, error) {
+	return reportSelection(host, s, withholdUncleaned)
+}
+
+// FromPCIWithCleanup is like [FromPCI], for a caller that runs each [pci.Decision.Cleanup] between guests. Such a device
+// has [arq.CleanerMark]. Like a drive, it counts as in use until the caller cleans it, sets its State to [StateAvailable]
+// and clears the InUse of its handles.
+func FromPCIWithCleanup(host string, s pci.Selection) ([]Device, error) {
+	return reportSelection(host, s, markForCleanup)
+}
+
+// reportSelection calls handleCleanup for each usable device that has a cleanup command.
+func reportSelection(host string, s pci.Selection, handleCleanup func(*Device)) ([]Device, error) {
 	if host == "" {
 		return nil, errors.New("report pci devices: the name of the host is empty; names of deployables start with it")
 	}
@@ -29,12 +47,28 @@ func FromPCI(host string, s pci.Selection) ([]Device, error) {
 	out := make([]Device, len(selected))
 	for i, decision := range selected {
 		out[i] = reported(deviceType(decision), pci.NewReport(host, decision))
+		if hasCleanup(decision) {
+			handleCleanup(&out[i])
+		}
 	}
 	for _, set := range s.Sets {
-		out = append(out, reportedSet(host, set))
+		d := reportedSet(host, set)
+		if !d.Stub && slices.ContainsFunc(set.Members, hasCleanup) {
+			handleCleanup(&d)
+		}
+		out = append(out, d)
 	}
 	return out, nil
 }
+
+func hasCleanup(d pci.Decision) bool { return d.Cleanup != nil }
+
+func withholdUncleaned(d *Device) {
+	d.Stub = true
+	d.VendorBoardInfo = new(FaultPrefix + "this program does not run its cleanup_command; remove the key or use FromPCIWithCleanup")
+}
+
+func markForCleanup(d *Device) { d.StdBoardInfo = new(arq.AddCleanerMark(*d.StdBoardInfo)) }
 
 // reportedSet returns the device of a set. A set that must not be assigned becomes a faulty stub that lists its members.
 func reportedSet(host string, set pci.Set) Device {
