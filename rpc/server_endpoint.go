@@ -12,9 +12,10 @@ import (
 
 // Endpoint is a set of methods under one namespace and version. Register all methods before the server runs.
 type Endpoint struct {
-	namespace string
-	version   Version
-	methods   map[string]handler
+	namespace  string
+	version    Version
+	methods    map[string]handler
+	exceptions Exceptions
 }
 
 // handler decodes the arguments and calls the function.
@@ -33,6 +34,10 @@ func NewEndpoint(namespace, version string) *Endpoint {
 	}
 	return e
 }
+
+// AddExceptions adds default rows to each server that has the endpoint. They apply to the errors that
+// [ServerConfig.Exceptions] does not map. Call it before the server runs.
+func (e *Endpoint) AddExceptions(rows Exceptions) { e.exceptions = append(e.exceptions, rows...) }
 
 func (e *Endpoint) addHandler(d *methodInfo, h handler) {
 	if !d.version.IsZero() && !e.version.Supports(d.version) {

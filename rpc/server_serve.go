@@ -255,10 +255,16 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text[:maxQuoted], "") + "…"
 }
 
-// lookUpException looks err up in the exception table and recovers from panics in the table's functions.
+// lookUpException looks err up in the server's table and then in the endpoints'. It recovers from panics in their functions.
 func (a *acceptor) lookUpException(err error) (r *RemoteError, expected bool, tableErr error) {
 	defer recoverPanic(&tableErr)
-	return a.cfg.Exceptions.toRemoteError(err)
+	r, expected, tableErr = a.cfg.Exceptions.toRemoteError(err)
+	for _, e := range a.cfg.Endpoints {
+		if r == nil && tableErr == nil {
+			r, expected, tableErr = e.exceptions.toRemoteError(err)
+		}
+	}
+	return r, expected, tableErr
 }
 
 func (q *incoming) requestID() string { return q.context.request().RequestID }

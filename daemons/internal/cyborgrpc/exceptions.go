@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/internal/ovoexceptions"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -13,11 +14,8 @@ import (
 // Module is the module of Cyborg's own exception classes.
 const Module = "cyborg.common.exception"
 
-// Modules of other exception classes on the wire.
-const (
-	ovoModule      = "oslo_versionedobjects.exception"
-	builtinsModule = "builtins"
-)
+// builtinsModule is the module of Python's generic exception classes.
+const builtinsModule = "builtins"
 
 // Provisional exception classes that are not in any Cyborg release yet.
 const (
@@ -29,7 +27,7 @@ const (
 // Cyborg's own classes carry the HTTP status in code. A class that is not in the table arrives as
 // *[rpc.RemoteError].
 func Exceptions() rpc.Exceptions {
-	return append(append(cyborgExceptions(), objectExceptions()...), builtinExceptions()...)
+	return append(cyborgExceptions(), ovoexceptions.Table()...)
 }
 
 func cyborgExceptions() rpc.Exceptions {
@@ -83,56 +81,6 @@ func cyborgExceptions() rpc.Exceptions {
 				return map[string]any{"err": e.Error(), "code": 400}
 			}, (func(*rpc.RemoteError) *cyborg.InvalidArgumentError)(nil)),
 	}
-}
-
-func objectExceptions() rpc.Exceptions {
-	return rpc.Exceptions{
-		rpc.MapException(ovoModule, "UnsupportedObjectError",
-			func(e *ovo.UnsupportedObjectError) map[string]any { return map[string]any{"objtype": e.Object} },
-			func(r *rpc.RemoteError) *ovo.UnsupportedObjectError {
-				return &ovo.UnsupportedObjectError{Object: stringKwarg(r, "objtype")}
-			}),
-		rpc.MapException(ovoModule, "IncompatibleObjectVersion",
-			func(e *ovo.IncompatibleVersionError) map[string]any {
-				return map[string]any{"objname": e.Object, "objver": e.Got, "supported": e.Supported}
-			},
-			func(r *rpc.RemoteError) *ovo.IncompatibleVersionError {
-				return &ovo.IncompatibleVersionError{Object: stringKwarg(r, "objname"), Got: stringKwarg(r, "objver"), Supported: stringKwarg(r, "supported")}
-			}),
-		rpc.MapException(ovoModule, "InvalidTargetVersion",
-			func(e *ovo.InvalidTargetError) map[string]any { return map[string]any{"version": e.Version} },
-			func(r *rpc.RemoteError) *ovo.InvalidTargetError {
-				return &ovo.InvalidTargetError{Version: stringKwarg(r, "version")}
-			}),
-		rpc.MapException(ovoModule, "ObjectActionError",
-			func(e *ovo.ActionError) map[string]any {
-				return map[string]any{"action": e.Action, "reason": e.Reason}
-			},
-			func(r *rpc.RemoteError) *ovo.ActionError {
-				return &ovo.ActionError{Action: stringKwarg(r, "action"), Reason: stringKwarg(r, "reason")}
-			}),
-		rpc.MapException(ovoModule, "ReadOnlyFieldError",
-			func(e *ovo.ReadOnlyError) map[string]any { return map[string]any{"field": e.Field} },
-			func(r *rpc.RemoteError) *ovo.ReadOnlyError { return &ovo.ReadOnlyError{Field: stringKwarg(r, "field")} }),
-	}
-}
-
-// builtinExceptions maps errors to generic Python exceptions. They come last so that more specific classes match first.
-func builtinExceptions() rpc.Exceptions {
-	return rpc.Exceptions{
-		toBuiltin[*ovo.FieldError]("ValueError"), // first, because only the outer error names the field
-		toBuiltin[*ovo.KeyError]("KeyError"),
-		toBuiltin[*ovo.TypeError]("TypeError"),
-		toBuiltin[*ovo.OverflowError]("OverflowError"),
-		toBuiltin[*ovo.ValueError]("ValueError"),
-		toBuiltin[*ovo.SyntaxError]("ValueError"),
-		toBuiltin[*ovo.TextError]("ValueError"),
-		toBuiltin[*ovo.DuplicateKeyError]("ValueError"),
-	}
-}
-
-func toBuiltin[E error](class string) rpc.Exception {
-	return rpc.MapException(builtinsModule, class, func(E) map[string]any { return nil }, (func(*rpc.RemoteError) E)(nil))
 }
 
 func stringKwarg(r *rpc.RemoteError, key string) string {
