@@ -37,7 +37,7 @@ packages:
   # Cyborg's object classes (17.0.0 and 2027.1), their remotable methods and store interfaces. Out of scope: SQL, RPC.
   ovo/cyborg: [nvme, ovo, ovo/pytext]
   # carries remotable calls over any rpc transport. Out of scope: Cyborg-specific names.
-  ovo/ovorpc: [ovo, rpc]
+  ovo/ovorpc: [internal/ovoexceptions, ovo, rpc]
   # test helpers that check fingerprints, version history and nested object versions. Out of scope: classes, transports.
   ovo/ovotest: [ovo]
   # reads and writes Python's JSON dialect (NaN, big integers, surrogates, duplicate keys), with a depth limit. Out of scope:
@@ -85,10 +85,10 @@ packages:
 
   # RPC client and server, version caps, request context, exceptions; the Serializer and Transport interfaces. Out of scope: a
   # broker, versioned objects.
-  rpc: [ovo/pyjson, ovo/pytext, rpc/internal/wire]
+  rpc: [internal/redact, ovo/pyjson, ovo/pytext, rpc/internal/wire]
   # RabbitMQ transport, byte-compatible with oslo.messaging's rabbit driver. Out of scope: correlation, retries of replies,
   # versions.
-  rpc/amqp: [internal/tlsfiles, ovo/pytext, rpc, rpc/internal/wire]
+  rpc/amqp: [internal/redact, internal/tlsfiles, ovo/pytext, rpc, rpc/internal/wire]
   # encodes and decodes envelopes, requests, replies and failures. Out of scope: I/O, correlation, dispatch.
   rpc/internal/wire: [ovo/pyjson, ovo/pytext]
   # in-process transport for standalone mode and tests, with the same codec and semantics. Out of scope: features that AMQP lacks.
@@ -114,6 +114,10 @@ packages:
   internal/placeholder: [pci]
   # replays recorded test cases, each as a separate test. Out of scope: the recordings.
   internal/recorded: []
+  # the Python exceptions for the errors of ovo. Out of scope: Cyborg's exceptions.
+  internal/ovoexceptions: [ovo, rpc]
+  # prints values without their secrets. Out of scope: which fields are secret.
+  internal/redact: []
   # moves the records of nvme/pool and pci/vfio after a renumbering. Out of scope: the identity rule, I/O.
   internal/roster: [internal/placeholder, pci]
   # "did you mean" suggestions and detection of look-alike characters. Out of scope: lists of valid names.
@@ -233,7 +237,7 @@ packages:
     daemons/internal/store, ovo, ovo/cyborg]
   # conductor and agent RPC methods, version history and exceptions; the only place that builds their clients. Out of scope:
   # handlers.
-  daemons/internal/cyborgrpc: [arq, daemons/internal/config/upgradelevels, ovo, ovo/**, reconcile, rpc]
+  daemons/internal/cyborgrpc: [arq, daemons/internal/config/upgradelevels, internal/ovoexceptions, ovo, ovo/**, reconcile, rpc]
   # chooses development or production mode and checks required options. Out of scope: I/O, the embedded services.
   daemons/internal/deployment: [daemons/internal/config, daemons/internal/config/dburl, daemons/internal/openstack/keystone,
     rpc/amqp]
