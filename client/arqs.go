@@ -59,13 +59,13 @@ func (c *Client) ListResolvedARQs(ctx context.Context, instance string) ([]arq.V
 
 func (c *Client) requestARQs(ctx context.Context, method, path string, body any) ([]arq.View, error) {
 	var response struct{ ARQs []arq.View }
-	err := c.sendRequest(ctx, method, path, body, &response)
+	err := c.sendRequest(ctx, method, path, body, expectKey("arqs", &response))
 	return response.ARQs, err
 }
 
 // GetARQ returns one ARQ.
 func (c *Client) GetARQ(ctx context.Context, uuid string) (view arq.View, err error) {
-	err = c.sendToMember(ctx, http.MethodGet, arqsPath+"/%s", uuid, &view)
+	err = c.sendToMember(ctx, http.MethodGet, arqsPath+"/%s", uuid, expectKey("state", &view))
 	return view, err
 }
 

@@ -29,13 +29,13 @@ func (c *Client) ListAttributes(ctx context.Context, f AttributeFilter) ([]Attri
 		query["deployable_id"] = strconv.FormatInt(f.DeployableID, 10)
 	}
 	var body struct{ Attributes []Attribute }
-	err := c.sendRequest(ctx, http.MethodGet, withQuery("/attributes", query), nil, &body)
+	err := c.sendRequest(ctx, http.MethodGet, withQuery("/attributes", query), nil, expectKey("attributes", &body))
 	return body.Attributes, err
 }
 
 // GetAttribute returns one attribute.
 func (c *Client) GetAttribute(ctx context.Context, uuid string) (a Attribute, err error) {
-	err = c.sendToMember(ctx, http.MethodGet, "/attributes/%s", uuid, &a)
+	err = c.sendToMember(ctx, http.MethodGet, "/attributes/%s", uuid, expectKey("uuid", &a))
 	return a, err
 }
 
@@ -43,7 +43,7 @@ func (c *Client) GetAttribute(ctx context.Context, uuid string) (a Attribute, er
 // host's next report deletes attributes that its driver does not report.
 func (c *Client) CreateAttribute(ctx context.Context, a Attribute) (created Attribute, err error) {
 	a.Metadata = Metadata{}
-	err = c.sendRequest(ctx, http.MethodPost, "/attributes", a, &created)
+	err = c.sendRequest(ctx, http.MethodPost, "/attributes", a, expectKey("uuid", &created))
 	return created, err
 }
 

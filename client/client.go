@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -67,7 +68,7 @@ func (c *Client) Microversion() arq.Microversion { return c.version }
 // highest microversion of the oldest server.
 func (c *Client) Negotiate(ctx context.Context) (*Client, error) {
 	var document Version
-	if err := c.WithMicroversion(arq.MicroversionMin).sendRequest(ctx, http.MethodGet, "", nil, &document); err != nil {
+	if err := c.WithMicroversion(arq.MicroversionMin).sendRequest(ctx, http.MethodGet, "", nil, expectKey("max_version", &document)); err != nil {
 		return nil, err
 	}
 	var highest arq.Microversion
@@ -78,7 +79,22 @@ func (c *Client) Negotiate(ctx context.Context) (*Client, error) {
 }
 
 // sendRequest sends body as JSON to a path below /v2 and decodes the response into result. Both may be nil.
-func (c *Client) sendRequest(ctx context.Context, method, path string, body, result any) error {
+func (c *Client) sendRequest(ctx context.Context, method, path string, body any, result *expectedBody) error {
+	if result == nil {
+		return c.sendWithTokens(ctx, method, path, body, nil)
+	}
+	var response json.RawMessage
+	if err := c.sendWithTokens(ctx, method, path, body, &response); err != nil {
+		return err
+	}
+	if err := result.decode(response); err != nil {
+		return fmt.Errorf("%s %s: %w", method, c.base+path, err)
+	}
+	return nil
+}
+
+// sendWithTokens sends a request, and repeats it once if the service token has expired.
+func (c *Client) sendWithTokens(ctx context.Context, method, path string, body, result any) error {
 	for renewed := false; ; renewed = true {
 		headers := map[string]string{"OpenStack-API-Version": serviceType + " " + c.version.String()}
 		if c.serviceUser != nil {
@@ -100,7 +116,7 @@ func (c *Client) sendRequest(ctx context.Context, method, path string, body, res
 }
 
 // sendToMember is sendRequest for one member of a collection. pattern has one %s for the member's ID.
-func (c *Client) sendToMember(ctx context.Context, method, pattern, id string, result any) error {
+func (c *Client) sendToMember(ctx context.Context, method, pattern, id string, result *expectedBody) error {
 	path, err := memberPath(method, pattern, id)
 	if err != nil {
 		return err

@@ -67,7 +67,7 @@ func (c *Client) FindDeployables(ctx context.Context, f DeployableFilter) ([]Dep
 
 // GetDeployable returns one deployable.
 func (c *Client) GetDeployable(ctx context.Context, uuid string) (d Deployable, err error) {
-	err = c.sendToMember(ctx, http.MethodGet, "/deployables/%s", uuid, &d)
+	err = c.sendToMember(ctx, http.MethodGet, "/deployables/%s", uuid, expectKey("uuid", &d))
 	return d, err
 }
 
@@ -76,7 +76,7 @@ func (c *Client) ProgramDeployable(ctx context.Context, uuid, imageUUID string) 
 	path, err := memberPath(http.MethodPatch, "/deployables/%s/program", uuid)
 	if err == nil {
 		patch := []map[string]any{{"op": "replace", "path": "/bitstream_id", "value": []map[string]string{{"image_uuid": imageUUID}}}}
-		err = c.sendRequest(ctx, http.MethodPatch, path, patch, &d)
+		err = c.sendRequest(ctx, http.MethodPatch, path, patch, expectKey("uuid", &d))
 	}
 	return d, err
 }

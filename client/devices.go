@@ -33,7 +33,7 @@ func (c *Client) ListDevices(ctx context.Context, f DeviceFilter) ([]Device, err
 
 // GetDevice returns one device.
 func (c *Client) GetDevice(ctx context.Context, uuid string) (device Device, err error) {
-	err = c.sendToMember(ctx, http.MethodGet, "/devices/%s", uuid, &device)
+	err = c.sendToMember(ctx, http.MethodGet, "/devices/%s", uuid, expectKey("uuid", &device))
 	return device, err
 }
 

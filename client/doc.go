@@ -14,4 +14,5 @@
 // of an instance. See [Client.WithServiceUser].
 //
 // An error response is an *[Error]. The client repeats a request only after status 401, with a new token.
+// A successful response that lacks the expected key is an error too, never an empty result.
 package client

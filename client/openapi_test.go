@@ -87,7 +87,7 @@ func serveExamples(t *testing.T, d document) (api *client.Client, unused map[str
 				}
 				body := string(op.Responses[status].Content["application/json"].Example)
 				if known["marker"] && !r.URL.Query().Has("marker") {
-					body = `{"next": "?marker=0-0"}`
+					body = fmt.Sprintf(`{%q: [], "next": "?marker=0-0"}`, strings.TrimPrefix(path, "/v2/"))
 				}
 				w.WriteHeader(status)
 				fmt.Fprint(w, body)

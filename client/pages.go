@@ -37,6 +37,7 @@ func (o ListOptions) addFilters(path, name string) string {
 // query of a link, so tokens are never sent to another address. If any page fails, it returns no items.
 func listAll[T any](ctx context.Context, c *Client, path string) ([]T, error) {
 	collection, _, _ := strings.Cut(path, "?")
+	key := strings.TrimPrefix(collection, "/")
 	all := []T{}
 	for seen := map[string]bool{}; !seen[path]; {
 		seen[path] = true
@@ -44,7 +45,7 @@ func listAll[T any](ctx context.Context, c *Client, path string) ([]T, error) {
 			Devices, Deployables []T // a response has one of the two
 			Next                 string
 		}
-		if err := c.sendRequest(ctx, http.MethodGet, path, nil, &page); err != nil {
+		if err := c.sendRequest(ctx, http.MethodGet, path, nil, expectKey(key, &page)); err != nil {
 			return nil, err
 		}
 		all = append(append(all, page.Devices...), page.Deployables...)

@@ -22,7 +22,7 @@ type Profile struct {
 // CreateProfile creates a device profile. The server chooses the UUID if it is empty.
 func (c *Client) CreateProfile(ctx context.Context, p Profile) (created Profile, err error) {
 	p.Metadata = Metadata{}
-	err = c.sendRequest(ctx, http.MethodPost, "/device_profiles", []Profile{p}, &created)
+	err = c.sendRequest(ctx, http.MethodPost, "/device_profiles", []Profile{p}, expectKey("uuid", &created))
 	return created, err
 }
 
@@ -35,7 +35,7 @@ func (c *Client) ListProfiles(ctx context.Context, names ...string) ([]Profile, 
 	var body struct {
 		Profiles []Profile `json:"device_profiles"`
 	}
-	err := c.sendRequest(ctx, http.MethodGet, withQuery("/device_profiles", map[string]string{"name": strings.Join(names, ",")}), nil, &body)
+	err := c.sendRequest(ctx, http.MethodGet, withQuery("/device_profiles", map[string]string{"name": strings.Join(names, ",")}), nil, expectKey("device_profiles", &body))
 	return body.Profiles, err
 }
 
@@ -52,7 +52,7 @@ func (c *Client) GetProfile(ctx context.Context, id string) (Profile, error) {
 	var body struct {
 		Profile Profile `json:"device_profile"`
 	}
-	err := c.sendToMember(ctx, http.MethodGet, "/device_profiles/%s", id, &body)
+	err := c.sendToMember(ctx, http.MethodGet, "/device_profiles/%s", id, expectKey("device_profile", &body))
 	return body.Profile, err
 }
 

@@ -31,7 +31,7 @@ type Version struct {
 func (c *Client) GetService(ctx context.Context) (s Service, err error) {
 	root := c.WithMicroversion(arq.MicroversionMin)
 	root.base = strings.TrimSuffix(c.base, "/v2")
-	err = root.sendRequest(ctx, http.MethodGet, "/", nil, &s)
+	err = root.sendRequest(ctx, http.MethodGet, "/", nil, expectKey("versions", &s))
 	return s, err
 }
 
