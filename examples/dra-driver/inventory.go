@@ -27,7 +27,7 @@ func (c claimRef) driveOwner() pool.Owner {
 	return pool.Owner{Project: c.namespace, Instance: c.name, ARQ: c.uid}
 }
 
-// device is an IOMMU group, the unit that Kubernetes allocates.
+// device is an IOMMU group or a set, the unit that Kubernetes allocates.
 type device struct {
 	vfio.Group
 	drives []string // addresses of the functions that are NVMe drives
@@ -94,8 +94,9 @@ func (inv *inventory) scan() ([]device, []pci.Warning, error) {
 		return nil, nil, err
 	}
 	var devices []device
+	groups := inv.binder.Check(vfio.Groups(selection))
 	owners := inv.binder.Owners()
-	for _, g := range inv.binder.Check(vfio.Groups(selection)) {
+	for _, g := range groups {
 		devices = append(devices, newDevice(g, owners, drives))
 	}
 	return devices, slices.DeleteFunc(slices.Concat(inv.cfg.selector.Spec.Warnings, warnings, unsaved, selection.Warnings), isDecidedByGroup), nil
@@ -125,7 +126,8 @@ func newDevice(g vfio.Group, owners map[string]string, drives map[string]pool.St
 }
 
 // assign gives a device to a claim and returns the device nodes. The scheduler may have used an outdated ResourceSlice,
-// so safety rests on the pool and the binder, which refuse a dirty drive and a group that has another owner.
+// so safety rests on the pool and the binder, which refuse a dirty drive and a group that has another owner. After a
+// renumbering, they also refuse a claim the device that has taken the address of its own.
 func (inv *inventory) assign(ctx context.Context, claim claimRef, d device) ([]string, error) {
 	if d.Err != nil {
 		return nil, d.Err

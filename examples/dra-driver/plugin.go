@@ -99,7 +99,7 @@ func (p *plugin) prepare(ctx context.Context, claim claimRef, allocated []resour
 		case a.Driver != driverName:
 			continue
 		case i < 0 || a.Pool != p.cfg.node:
-			return nil, fmt.Errorf("device %s/%s is missing or not selected on node %s", a.Pool, a.Device, p.cfg.node)
+			return nil, fmt.Errorf("device %s/%s is missing or not selected on node %s; if its address has changed, recreate the pod", a.Pool, a.Device, p.cfg.node)
 		case a.AdminAccess != nil && *a.AdminAccess:
 			return nil, fmt.Errorf("request %s: a VFIO group cannot be shared; remove adminAccess", a.Request)
 		}

@@ -95,6 +95,9 @@ func (d device) attributes() map[resourceapi.QualifiedName]resourceapi.DeviceAtt
 		"slot":      {StringValue: &slot},
 		"nvme":      {BoolValue: new(len(d.drives) > 0)},
 	}
+	if len(d.Sets) > 0 {
+		attributes["setSize"] = resourceapi.DeviceAttribute{IntValue: new(int64(d.Sets[0].Size))}
+	}
 	if f.NUMANode != nil {
 		attributes[deviceattribute.StandardDeviceAttributeNUMANode] = resourceapi.DeviceAttribute{IntValue: new(int64(*f.NUMANode))}
 	}
