@@ -15,9 +15,9 @@ packages:
 
   # plans, runs, verifies and records an erase; cleanup states; the Transport, Host and Journal interfaces. Out of scope: ioctls,
   # files.
-  nvme: [internal/backoff]
+  nvme: [internal/backoff, internal/hwtext]
   # the only code that issues ioctls; detects whether the host uses a drive. Out of scope: decisions.
-  nvme/linux: [internal/blockuse, internal/pcibind, internal/statedir, nvme]
+  nvme/linux: [internal/blockuse, internal/hwtext, internal/pcibind, internal/statedir, nvme]
   # an in-memory simulated drive. Out of scope: decisions.
   nvme/nvmesim: [nvme]
   # serves a simulated drive to a Linux kernel over NVMe/TCP. Out of scope: decisions.
@@ -54,13 +54,13 @@ packages:
   # Python regular expressions for matching address fields. Out of scope: address parsing.
   pci/internal/pyre: []
   # lists, creates and removes mediated devices. Out of scope: selection rules.
-  pci/mdev: [pci]
+  pci/mdev: [internal/hwtext, pci]
   # names from the system's pci.ids. Out of scope: scanning.
   pci/pciids: [pci]
   # the JSON Schema of device_spec entries; the only user of the schema library. Out of scope: matching.
   pci/specschema: [pci]
   # scans the host's PCI tree; the root directory is configurable. Out of scope: selection rules.
-  pci/sysfs: [internal/blockuse, internal/pcibind, pci]
+  pci/sysfs: [internal/blockuse, internal/hwtext, internal/pcibind, pci]
   # builds a sysfs directory from a text recording, for the demo and tests. Out of scope: reading a tree.
   pci/sysfs/recorded: []
   # deprecated alias of pci/sysfs/recorded.
@@ -108,6 +108,8 @@ packages:
   internal/drivestate: []
   # decides whether a device may be erased, on the host and on the conductor. Out of scope: I/O.
   internal/erasepolicy: [nvme]
+  # makes text from hardware safe to store. Out of scope: reading it.
+  internal/hwtext: []
   # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.
   internal/pcibind: []
   # made-up PCI addresses for absent devices whose address another has taken. Out of scope: which device gets one.
@@ -133,9 +135,9 @@ packages:
 
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
-  daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/guestdir, daemons/internal/hardware,
-    daemons/internal/inventory, internal/backoff, internal/busscan, internal/erasepolicy, internal/placeholder, internal/statedir,
-    nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
+  daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/guestdir,
+    daemons/internal/hardware, daemons/internal/inventory, internal/backoff, internal/busscan, internal/erasepolicy,
+    internal/hwtext, internal/placeholder, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
   daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
     daemons/internal/service, ovo/cyborg]
@@ -145,7 +147,7 @@ packages:
   daemons/agent/nvmedriver: [arq, daemons/agent, daemons/agent/internal/ledger, internal/spelling, nvme, nvme/linux, nvme/pool,
     nvme/pool/linuxhost, ovo, ovo/cyborg, pci, pci/sysfs, reconcile]
   # a host with simulated drives, for the demo and for tests. Out of scope: decisions.
-  daemons/agent/nvmedriver/simhost: [nvme, nvme/nvmesim, nvme/pool, pci]
+  daemons/agent/nvmedriver/simhost: [internal/hwtext, nvme, nvme/nvmesim, nvme/pool, pci]
   # the generic PCI driver: reports selected functions as DriverDevice objects. Out of scope: rule matching.
   daemons/agent/pcidriver: [arq, daemons/agent, daemons/internal/inventory, internal/busscan, ovo, ovo/cyborg, pci, pci/devnames,
     pci/sysfs]
@@ -245,8 +247,8 @@ packages:
   daemons/internal/drivers: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/config,
     daemons/internal/drivers/*, daemons/internal/service, internal/busscan, ovo/cyborg, pci, pci/specschema]
   # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
-  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, internal/busscan, ovo, ovo/cyborg,
-    ovo/pyjson, pci, pci/mdev]
+  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, internal/busscan, ovo,
+    ovo/cyborg, ovo/pyjson, pci, pci/mdev]
   # checks and runs the cleanup commands of [pci] device_spec. Out of scope: when a device is cleaned.
   daemons/internal/drivers/cleanupcmd: [daemons/agent, daemons/agent/pcidriver, pci]
   # test hosts on which the Python drivers' output was recorded. Out of scope: a driver.

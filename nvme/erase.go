@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 )
 
 const defaultTimeout = 15 * time.Minute
@@ -28,7 +29,7 @@ func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) 
 	if err := o.Policy.Validate(); err != nil {
 		return Record{}, err
 	}
-	if strings.TrimSpace(o.Serial) == "" || h == nil {
+	if hwtext.DecodeField(o.Serial) == "" || h == nil {
 		return Record{}, errors.New("nvme.Erase needs the serial number of the drive, and a Host that reports its users")
 	}
 	if o.Verify != VerifyFull && o.Verify != VerifyNone {
@@ -172,7 +173,7 @@ func (e *eraser) erase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.attempt = Attempt{Serial: e.o.Serial, Started: e.o.Clock.Now(), Known: e.attempt.Known, Detached: e.attempt.Detached}
+	e.attempt = Attempt{Serial: hwtext.Escape(e.o.Serial), Started: e.o.Clock.Now(), Known: e.attempt.Known, Detached: e.attempt.Detached}
 	if err := e.prepareNamespaces(ctx, plan.Attempts[0]); err != nil {
 		return err
 	}
@@ -226,7 +227,7 @@ func (e *eraser) beginErase(ctx context.Context) error {
 			return fmt.Errorf("load the erase journal: %w", err)
 		}
 	}
-	if attempt.Serial == e.o.Serial {
+	if attempt.Serial == hwtext.Escape(e.o.Serial) {
 		if err := attempt.Marks.validate(); err != nil {
 			return fmt.Errorf("invalid erase journal: %w", err)
 		}
@@ -249,7 +250,7 @@ func (e *eraser) checkTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.Serial != strings.TrimSpace(e.o.Serial) {
+	if c.Serial != hwtext.DecodeField(e.o.Serial) {
 		return &IdentityError{Want: e.o.Serial, Have: c.Serial}
 	}
 	e.controller, e.totalCapacity = c, binary.LittleEndian.Uint64(e.page[280:])
@@ -258,7 +259,7 @@ func (e *eraser) checkTarget(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the serial number at the address: %w", err)
 		}
-		if there = strings.TrimSpace(there); there != "" && there != c.Serial {
+		if there = hwtext.DecodeField(there); there != "" && there != c.Serial {
 			return &IdentityError{Want: e.o.Serial, Have: there}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 )
 
 const logFirmware = 0x03
@@ -20,7 +19,7 @@ func NextFirmware(ctx context.Context, t Transport) (string, error) {
 	if next == 0 || next == now {
 		return "", nil
 	}
-	return strings.Trim(string(page[8*next:8*next+8]), " \x00"), nil
+	return trimPadding(page[8*next : 8*next+8]), nil
 }
 
 // checkFirmware checks that both the running and the staged firmware match the baseline.

@@ -3,8 +3,9 @@ package nvme
 import (
 	"encoding/binary"
 	"fmt"
-	"strings"
 	"time"
+
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 )
 
 // PageSize is the length in bytes of an Identify data structure.
@@ -13,7 +14,7 @@ const PageSize = 4096
 // Controller is the part of Identify Controller (CNS 01h) that erase planning and identity need.
 type Controller struct {
 	VendorID          uint16 // VID
-	Serial, Model, FW string // SN, MN, FR with the padding removed
+	Serial, Model, FW string // SN, MN, FR without padding; bytes of invalid UTF-8 are escaped, as in "¿ff"
 	Shared            bool   // CMIC bit 1: the subsystem may hold several controllers
 	VirtualFunction   bool   // CMIC bit 2: this controller belongs to an SR-IOV virtual function
 	ID                uint16 // CNTLID
@@ -207,4 +208,4 @@ func checkPage(what string, b []byte) error {
 }
 
 // trimPadding returns a string field without its padding, which some drives put in front.
-func trimPadding(b []byte) string { return strings.Trim(string(b), " \x00") }
+func trimPadding(b []byte) string { return hwtext.DecodeField(string(b)) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -72,13 +73,21 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 	census := hardware.Census{BootID: a.readBootID()}
 	for _, s := range a.host.identify(present) {
-		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), Identity: s.Identity}
+		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), Identity: escapeIdentity(s.Identity)}
 		if s.Parent == nil {
 			e.Epoch = cmp.Or(e.Epoch, census.BootID)
 		}
 		census.Functions = append(census.Functions, e)
 	}
 	return census
+}
+
+// escapeIdentity makes the evidence of a custom [Inspector] reach the conductor unchanged, so that both compute one digest.
+func escapeIdentity(id pci.Identity) pci.Identity {
+	for _, text := range []*string{&id.IDs, &id.Epoch, &id.DriveSerial, &id.Serial, &id.Slot, &id.FirmwarePath, &id.Path} {
+		*text = hwtext.Escape(*text)
+	}
+	return id
 }
 
 // readProc returns a file of the /proc beside the agent's sysfs, or "". A copied tree has none.

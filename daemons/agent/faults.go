@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/internal/busscan"
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -29,7 +30,7 @@ func FaultyDevice(address pci.Address, cause error) *cyborg.DriverDevice {
 func newStub(path reconcile.ControlPath, cause error) *cyborg.DriverDevice {
 	d := reconcile.Device{Type: string(cyborg.GPU), ControlPath: path}
 	if cause != nil {
-		d.VendorBoardInfo = new(reconcile.FaultPrefix + cause.Error())
+		d.VendorBoardInfo = new(reconcile.FaultPrefix + hwtext.Escape(cause.Error()))
 	}
 	return inventory.Stub(d)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/internal/blockuse"
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/internal/pcibind"
 	"github.com/go-cyborg/cyborg/nvme"
 )
@@ -45,10 +46,10 @@ func (h Host) path(parts ...string) string {
 
 func (h Host) deviceDir(address string) string { return h.path("sys/bus/pci/devices", address) }
 
-// readAttribute returns the trimmed content of a sysfs attribute, or "" if it cannot be read.
+// readAttribute returns the trimmed and escaped content of a sysfs attribute, or "" if it cannot be read.
 func readAttribute(path string) string {
 	text, _ := os.ReadFile(path) // callers treat "" as unknown
-	return strings.TrimSpace(string(text))
+	return hwtext.Escape(strings.TrimSpace(string(text)))
 }
 
 // Namespace names in sysfs: nvme0n1 is a block device; nvme0c0n1 is a native multipath path, which has no device node.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -133,6 +134,8 @@ func (t *Type) readDescription(tree Tree, parent pci.Address) error {
 	var nameErr, apiErr error
 	t.Name, nameErr = tree.Attribute(parent, typeFile(t.ID, "name"))
 	t.DeviceAPI, apiErr = tree.Attribute(parent, typeFile(t.ID, "device_api"))
+	t.Name = hwtext.Escape(t.Name)
+	t.DeviceAPI = hwtext.Escape(t.DeviceAPI)
 	return errors.Join(ignoreMissing(nameErr), ignoreMissing(apiErr))
 }
 

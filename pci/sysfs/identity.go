@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -57,7 +58,7 @@ func (f FS) readSerial(a pci.Address) string {
 	if strings.Trim(serial, "0-") == "" || strings.Trim(serial, "f-") == "" {
 		return ""
 	}
-	return serial
+	return hwtext.Escape(serial)
 }
 
 // readDriveSerial returns the serial number that the nvme driver has cached, or "".
@@ -67,7 +68,7 @@ func readDriveSerial(root directory, a pci.Address) string {
 		return ""
 	}
 	serial, _ := root.read(attributePath(a, path.Join("nvme", controllers[0], "serial")))
-	return strings.TrimSpace(string(serial))
+	return hwtext.Escape(strings.TrimSpace(string(serial)))
 }
 
 // readSlots returns the names of the slots by address, which is DOMAIN:BUS:DEVICE or, for a whole bus, DOMAIN:BUS.
@@ -88,7 +89,7 @@ func readSlots(root directory) map[string]string {
 	for _, name := range names {
 		address, err := root.read(path.Join(slotsDir, name, "address"))
 		if err == nil && !isRepeated[name] {
-			slots[strings.TrimSpace(string(address))] = name
+			slots[strings.TrimSpace(string(address))] = hwtext.Escape(name)
 		}
 	}
 	return slots
@@ -120,7 +121,7 @@ func (r positionReader) fill(s *pci.Sighting) {
 	name, isRead := r.firmwareNames[rootComplex]
 	if !isRead {
 		text, _ := r.root.read(path.Join(devicesDir, path.Dir(target), "firmware_node/path")) // missing without ACPI
-		name = strings.TrimSpace(string(text))
+		name = hwtext.Escape(strings.TrimSpace(string(text)))
 		r.firmwareNames[rootComplex] = name
 	}
 	if name != "" {

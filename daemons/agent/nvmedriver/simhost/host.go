@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/nvme/pool"
@@ -262,7 +262,7 @@ func (h *Host) Find(address string) (pool.Drive, error) {
 	if firmware == "" {
 		firmware = "1.0"
 	}
-	return pool.Drive{Serial: strings.TrimSpace(s.config.Serial), Model: s.config.Model, Firmware: firmware}, nil
+	return pool.Drive{Serial: hwtext.DecodeField(s.config.Serial), Model: hwtext.DecodeField(s.config.Model), Firmware: hwtext.DecodeField(firmware)}, nil
 }
 
 // Open implements [pool.Machine].
