@@ -83,7 +83,8 @@ func (p *ManagedPlan) Err() error { return errors.Join(p.problems...) }
 // different managed mode is a conflict on a held handle and is rewritten in place on a free one. stateful and numa_node
 // are rewritten even on a held handle, without touching the managed key. physical_network is rewritten on a free handle,
 // and reported as stored on a held one. An invalid stored attach_info is a conflict and is never coerced. Undiscovered
-// handles are not compared, and unknown keys are left to the report.
+// handles are not compared, and unknown keys are left to the report. The managed mode of a held function that joins, leaves
+// or changes a set is compared by its address alone.
 func Managed(stored Inventory, discovered []Device) ManagedPlan {
 	return managedKeeping(stored, discovered, nil)
 }
@@ -111,6 +112,7 @@ func managedKeeping(stored Inventory, discovered []Device, keep []string) Manage
 		}
 	}
 	m.findMissing(stored.Devices)
+	m.checkRegrouped(stored.Devices)
 	return m.plan
 }
 
@@ -301,6 +303,56 @@ func (m *managed) findMissing(stored []Device) {
 			}
 		}
 	}
+}
+
+// checkRegrouped finds the conflicts of held functions that were discovered in another device, because a set has changed.
+func (m *managed) checkRegrouped(stored []Device) {
+	if len(m.plan.Missing) == 0 {
+		return
+	}
+	discovered := map[pci.Address]managedFunction{}
+	for _, f := range listManagedFunctions(m.plan.Report) {
+		if _, isTaken := discovered[f.address]; !isTaken {
+			discovered[f.address] = f
+		}
+	}
+	for _, have := range listManagedFunctions(stored) {
+		want, isDiscovered := discovered[have.address]
+		involvesSet := have.isInSet || want.isInSet
+		isRegrouped := isDiscovered && involvesSet && !m.seen[have.handle]
+		if isRegrouped && have.handle.Held() && have.isManaged != want.isManaged {
+			m.plan.problems = append(m.plan.problems, &ManagedConflictError{
+				Host: m.host, Address: have.address, Handle: have.handle.UUID, Stored: have.isManaged, Configured: want.isManaged,
+			})
+		}
+	}
+}
+
+// managedFunction is a PCI handle with its managed mode.
+type managedFunction struct {
+	handle             *Handle
+	address            pci.Address
+	isManaged, isInSet bool
+}
+
+// listManagedFunctions omits stubs and invalid handles.
+func listManagedFunctions(devices []Device) (functions []managedFunction) {
+	for i := range devices {
+		d := &devices[i]
+		for _, p := range d.Deployables {
+			for k := range p.Handles {
+				h := &p.Handles[k]
+				info, address, err := readInfo(h)
+				if err != nil || d.Stub || h.Type != arq.HandlePCI {
+					continue
+				}
+				if isManaged, err := info.Managed(); err == nil {
+					functions = append(functions, managedFunction{handle: h, address: address, isManaged: isManaged, isInSet: d.IsSet()})
+				}
+			}
+		}
+	}
+	return functions
 }
 
 func copyDevice(d Device) Device {
