@@ -50,6 +50,9 @@ func (a *Agent) reportWithFallbackName(ctx context.Context, p *period) error {
 		other = a.cfg.Hostname
 	}
 	err := a.reportOnce(ctx, p)
+	if isNoRoot(err) { // a provider that gets this name may bring devices that have not seen the census
+		a.census.digest = ""
+	}
 	switch {
 	case !isNoRoot(err):
 		return err

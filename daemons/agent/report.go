@@ -119,7 +119,10 @@ func (a *Agent) sendIfNeeded(ctx context.Context, p *period, r *report) (err err
 	if p.isTopologySaved, err = a.sendTopology(ctx, r.topology, r.devices); err != nil {
 		return err
 	}
-	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), r.devices); err != nil {
+	switch err := a.cfg.Conductor.ReportData(ctx, a.hostname(), r.devices); {
+	case isStale(err): // the report has found the devices of the host's former name
+		return errStaleCensus
+	case err != nil:
 		return fmt.Errorf("report %d devices: %w", len(r.devices), err)
 	}
 	a.log.Debug("reported", "devices", len(r.devices))

@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -62,10 +63,11 @@ func toException(err error) error {
 // engine's message.
 func toReportException(err error) error {
 	var noRoot *reconcile.NoRootError
+	var staleCensus *cyborg.StaleHandleError
 	var placement *reconcile.TransportError
 	var engine *store.Error
 	switch {
-	case err == nil, errors.As(err, &noRoot):
+	case err == nil, errors.As(err, &noRoot), errors.As(err, &staleCensus):
 		return err
 	case errors.As(err, &placement):
 		return newException("PlacementServerError", 500, err.Error())

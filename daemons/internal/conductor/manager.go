@@ -58,6 +58,7 @@ type Store interface {
 	operations.Store
 	Profiles
 	Sweeps
+	HostNames
 	// Device returns a device, including its deployables and handles, and its host.
 	Device(ctx context.Context, uuid string) (reconcile.Device, string, error)
 }

@@ -57,6 +57,9 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 	if err != nil {
 		return reportResult{}, err
 	}
+	if err := m.requireCensusAfterRename(ctx, &plan); err != nil {
+		return reportResult{}, err
+	}
 	result := m.runner.ApplyThen(ctx, plan, durable)
 	isSteady := m.syncReportedHost(ctx, host)
 	level, changed := slog.LevelInfo, len(result.Devices)-result.Standing

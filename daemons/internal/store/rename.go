@@ -70,6 +70,23 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	})
 }
 
+// HasNewerCensus reports whether a host has sent a census under both of its names, and the two differ.
+func (s *Store) HasNewerCensus(ctx context.Context, from, to string) (isNewer bool, err error) {
+	err = s.readWithoutTx(ctx, "HasNewerCensus", func(t *tx) error {
+		if present, err := t.hasVersion(ctx, registerVersion); !present {
+			return err
+		}
+		older, err := t.readRegister(ctx, from)
+		if err != nil {
+			return err
+		}
+		newer, err := t.readRegister(ctx, to)
+		isNewer = older.Digest != "" && newer.Digest != "" && newer.Digest != older.Digest
+		return err
+	})
+	return isNewer, err
+}
+
 // replaceTakenUUIDs returns a replacement for each UUID of the new devices that another device has. This happens when a
 // machine gets the former name of a renamed host, and when a card gets the former address of a device that has moved.
 func (t *tx) replaceTakenUUIDs(ctx context.Context, host string, devices []reconcile.Device) (map[string]string, error) {

@@ -26,7 +26,7 @@ func (p *Plane) addConductor() error {
 	m.register(p.deps.Metrics)
 	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Teardown.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
-	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate, p.hosts}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
+	dispatcher, err := cyborg.Local(gatedStore{renamingStore{p.store, p}, p.gate, p.hosts}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
 	if err != nil {
 		return err
 	}

@@ -145,6 +145,12 @@ func (r *renaming) moveAllocations(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		for i, bind := range history {
+			_, isAffected := r.affected[bind.ProviderUUID]
+			if _, isOnHost := r.findInTree(bind.ProviderUUID); isAffected || isOnHost { // the record may have a former name of the host
+				history[i].Hostname = r.host
+			}
+		}
 		want := r.planAllocation(instance, have, store.LastSet(history, r.host))
 		if maps.EqualFunc(want.Providers, have.Providers, maps.Equal) {
 			continue
