@@ -6,6 +6,8 @@ type ConductorFacts struct {
 	// IsAddressUntrusted is true if the host's PCI addresses have changed, and either another device may be at this
 	// device's address, or the rules were not meant to select this device.
 	IsAddressUntrusted bool
+	// IsStatusUnreadable is true if the stored status from which IsAddressUntrusted and IsDefinedForGuest come is damaged.
+	IsStatusUnreadable bool
 	// IsDefinedForGuest is true if the libvirt definition of a guest names the device, and no list below has that guest.
 	IsDefinedForGuest bool
 
@@ -76,6 +78,7 @@ const (
 	EraseNow Reason = "the instance has left the drive"
 
 	WaitForIdentity        Reason = "the host's PCI addresses have changed"
+	WaitForInspection      Reason = "the stored hardware status of the host cannot be read"
 	WaitForDefinition      Reason = "its libvirt definition names the device"
 	WaitForOtherDevice     Reason = "its ARQ holds the same drive through another device"
 	WaitForOtherHost       Reason = "another host has withdrawn the same drive"
@@ -119,6 +122,9 @@ func DecideOnConductor(f ConductorFacts) Ruling {
 	// 0. The erase must reach the right device. No consent to destroy one device's data covers another's.
 	if f.IsAddressUntrusted {
 		return Ruling{Reason: WaitForIdentity}
+	}
+	if f.IsStatusUnreadable {
+		return Ruling{Reason: WaitForInspection}
 	}
 	// Nor does it cover the data of a guest that has the device without an ARQ.
 	if f.IsDefinedForGuest {

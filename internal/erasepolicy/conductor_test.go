@@ -43,7 +43,7 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 	t.Parallel()
 	running := OwnerEvidence{Presence: ServerExists, IsOnHost: true}
 	facts := ConductorFacts{
-		IsAddressUntrusted: true, IsDefinedForGuest: true,
+		IsAddressUntrusted: true, IsStatusUnreadable: true, IsDefinedForGuest: true,
 		IsHeldElsewhere: true, HostOwners: []OwnerEvidence{running}, IsAllowed: true, IsWithdrawnElsewhere: true, IsOtherCopyUnreadable: true,
 		Providers: []ProviderEvidence{{IsAnswered: true}, {IsAllocated: true}}, HistoryOwners: []OwnerEvidence{running},
 	}
@@ -52,6 +52,7 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 		then func()
 	}{
 		{Ruling{Reason: WaitForIdentity}, func() { facts.IsAddressUntrusted = false }},
+		{Ruling{Reason: WaitForInspection}, func() { facts.IsStatusUnreadable = false }},
 		{Ruling{Reason: WaitForDefinition}, func() { facts.IsDefinedForGuest = false }},
 		{Ruling{Reason: WaitForOtherDevice}, func() { facts.IsHeldElsewhere = false }},
 		{Ruling{WaitForRestore, Subject{HostOwners, 0}}, func() { facts.HostOwners[0].Presence = ServerDeleted }},

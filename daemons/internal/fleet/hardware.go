@@ -70,6 +70,9 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 			"replace the card; if it is gone for good, run " + formatCommand("device acknowledge", h.Name, card.Address),
 		})
 	}
+	if status.Damage != "" && len(h.Devices) > 0 {
+		h.addProblem("", describeDamage(h.Name, h.Devices[0].Address))
+	}
 	for _, burst := range status.Errors {
 		h.addProblem(burst.Address.String(), describeErrors(h.Name, burst))
 	}
@@ -144,6 +147,9 @@ func (d *Device) hasFunction(a hardware.Address) bool {
 func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.Cause) Reason {
 	for _, h := range c.Deployable.Handles {
 		if address, ok := hardware.ParseAddress(h.Info); ok && h.ID == cause.Handle {
+			if b.host.Hardware.Damage != "" {
+				return describeDamage(b.Host, address.String())
+			}
 			if m := b.host.Hardware.FindMismatch(address); m != nil {
 				return describeMismatch(b.Host, m, b.host.Hardware.Status)
 			}
@@ -154,6 +160,15 @@ func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.
 		}
 	}
 	return Reason{}
+}
+
+// describeDamage describes a status that cannot be read. address is that of any device of the host.
+func describeDamage(host, address string) Reason {
+	return Reason{
+		Code(reconcile.CauseAddressChanged), hardware.UnreadableDetail,
+		"start the agent, whose next report rewrites it; with a Python agent, check that no card has moved and run " +
+			formatCommand("device acknowledge", host, address),
+	}
 }
 
 func describeMismatch(host string, m *hardware.Mismatch, status hardware.Status) Reason {

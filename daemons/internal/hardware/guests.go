@@ -44,7 +44,9 @@ func (in Inspection) FindGuests(held map[string][]Address) (guests []Guest) {
 }
 
 // RestrictsBinds reports whether the status can make a function unbindable.
-func (s Status) RestrictsBinds() bool { return s.Unusable() != nil || len(s.Guests) > 0 }
+func (s Status) RestrictsBinds() bool {
+	return s.Unusable() != nil || len(s.Guests) > 0 || s.Damage != ""
+}
 
 // ListGuestsOf returns the instances whose definitions name a function of a device without an ARQ.
 func (s Status) ListGuestsOf(d *reconcile.Device) (instances []string) {

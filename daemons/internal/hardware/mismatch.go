@@ -57,6 +57,9 @@ func (s Status) FindWrongDevice(attachInfo string) *Mismatch {
 	if !ok {
 		return nil
 	}
+	if s.Damage == NeedsCensus {
+		return &Mismatch{Address: address, Kind: Unreadable, Detail: UnreadableDetail}
+	}
 	return s.findMismatchExcept(Reselected, address)
 }
 

@@ -74,6 +74,9 @@ func (m Moves) applyToName(name string) string {
 func (o Outcome) ApplyToRecord(r Record) Record {
 	m := o.Moves
 	r.Mismatches = o.Mismatches
+	if r.Damage == NeedsCensus {
+		r.Damage = NeedsInspection
+	}
 	known := make(map[Address]Function, len(r.Known))
 	for from, f := range r.Known {
 		f.Address = m.Apply(from)

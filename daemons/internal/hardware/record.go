@@ -31,6 +31,8 @@ type Status struct {
 	Guests []Guest `json:"guests,omitempty"`
 	// Mismatches holds the result of the last [Census].
 	Mismatches []Mismatch `json:"mismatches,omitempty"`
+	// Damage is set from a failed reading of the stored status until the next inspection.
+	Damage Damage `json:"damage,omitempty"`
 }
 
 // Loss is a card that has left the bus. Type, Vendor and Model are those of its stored device.
@@ -47,6 +49,9 @@ type Loss struct {
 
 // IsEmpty reports whether nothing is wrong.
 func (s Status) IsEmpty() bool {
+	if s.Damage != "" {
+		return false
+	}
 	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches) == 0
 }
 

@@ -29,6 +29,8 @@ type EraseCandidate struct {
 	Attempt string // holder of the erase lease, if any
 	// Mismatch is set if the device's address cannot be trusted.
 	Mismatch *hardware.Mismatch
+	// IsStatusUnreadable means that the host's mismatches or guests are unknown.
+	IsStatusUnreadable bool
 	// Guests lists the instances whose definitions name the device without an ARQ.
 	Guests []string
 

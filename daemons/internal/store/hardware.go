@@ -79,9 +79,9 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 			return err
 		}
 		digest = digestInspection(text, held)
-		isUnchanged, err = t.selectOne(ctx, &isDue, "SELECT inspected_at <= "+s.d.clock(inspectionRefresh)+
-			" FROM go_cyborg_hardware WHERE hostname = ? AND digest = ?", host, digest)
-		return err
+		var status *string
+		return t.scanRows(ctx, []any{&isDue, &status}, func() { isUnchanged = decodeStatus(status).Damage == "" },
+			"SELECT inspected_at <= "+s.d.clock(inspectionRefresh)+", status FROM go_cyborg_hardware WHERE hostname = ? AND digest = ?", host, digest)
 	})
 	if err == nil && isDue {
 		err = s.writeWithoutTx(ctx, "SaveInspection", func(t *tx) error { // a late statement only renews equal findings
@@ -102,7 +102,7 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 		if former, err = t.lockHardware(ctx, host); err != nil {
 			return err
 		}
-		if err := t.checkCensus(ctx, host, in.Census); err != nil {
+		if err := t.checkCensus(ctx, host, in.Census, former.Status); err != nil {
 			return err
 		}
 		inventory, err := t.readInventory(ctx, host)
@@ -166,6 +166,9 @@ func digestInspection(text []byte, held map[string][]hardware.Address) string {
 }
 
 func (s *Store) logHardwareChanges(ctx context.Context, host string, former, next hardware.Status) {
+	if former.Damage != "" {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "stored hardware status was damaged; replaced it", slog.String("host", host))
+	}
 	for _, loss := range next.Lost {
 		if !slices.Contains(former.Lost, loss) {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "card has left the PCI bus",
@@ -188,6 +191,9 @@ func (s *Store) AcknowledgeCard(ctx context.Context, host string, card hardware.
 		record, err := t.lockHardware(ctx, host)
 		if err != nil {
 			return err
+		}
+		if record.Damage != "" {
+			return t.discardDamagedStatus(ctx, host, record, e)
 		}
 		hadSelection, err := t.acceptSelection(ctx, host, card)
 		if err != nil {
@@ -230,12 +236,12 @@ func (t *tx) lockHardware(ctx context.Context, host string) (hardware.Record, er
 func (t *tx) readHardwareRecord(ctx context.Context, host string) (record hardware.Record, err error) {
 	var known, status *string
 	err = t.scanRows(ctx, []any{&known, &status}, func() {
-		record = hardware.Record{Known: decodeOrZero[map[hardware.Address]hardware.Function](known), Status: decodeOrZero[hardware.Status](status)}
+		record = hardware.Record{Known: decodeOrZero[map[hardware.Address]hardware.Function](known), Status: decodeStatus(status)}
 	}, "SELECT known, status FROM go_cyborg_hardware WHERE hostname = ?", host)
 	return record, err
 }
 
-// decodeOrZero treats damaged JSON as NULL, so that it stops neither reports nor binds.
+// decodeOrZero treats damaged JSON as NULL. It is only for values whose absence permits no bind, start or erase.
 func decodeOrZero[T any](text *string) (zero T) {
 	var decoded T
 	if text == nil || json.Unmarshal([]byte(*text), &decoded) != nil {
@@ -267,21 +273,29 @@ func (t *tx) readHardware(ctx context.Context, f *Fleet, q FleetQuery) error {
 	var host string
 	var inspectedAt *time.Time
 	var status *string
-	query, args := "SELECT hostname, inspected_at, status FROM go_cyborg_hardware WHERE status IS NOT NULL", []any{}
+	var restrictsBinds bool
+	query, args := "SELECT hostname, inspected_at, status, has_unusable FROM go_cyborg_hardware WHERE status IS NOT NULL", []any{}
 	if q.Host != "" {
 		query, args = query+" AND hostname = ?", []any{q.Host}
 	}
-	return t.scanRows(ctx, []any{&host, &inspectedAt, &status}, func() {
+	return t.scanRows(ctx, []any{&host, &inspectedAt, &status, &restrictsBinds}, func() {
 		h := f.byKey[f.hostKey(host)]
 		if h == nil {
 			return
 		}
-		h.Hardware = Hardware{decodeOrZero[hardware.Status](status), h.State.ReportedAt.Sub(utc(inspectedAt)) > inspectionLifetime}
+		h.Hardware = Hardware{decodeStatus(status), h.State.ReportedAt.Sub(utc(inspectedAt)) > inspectionLifetime}
 		if h.Hardware.IsOutdated {
 			h.Hardware.Findings, h.Hardware.Errors = nil, nil
 			h.Hardware.Guests = nil
 		}
 		h.Unusable = h.Hardware.Unusable()
+		switch {
+		case h.Hardware.Damage == "":
+		case restrictsBinds:
+			h.Unusable = hardware.WithholdAll(h.Devices)
+		default: // the column shows that the status had no mismatch, guest or unusable function
+			h.Hardware.Damage = hardware.NeedsInspection
+		}
 		h.Guests = h.Hardware.ListGuests()
 	}, query, args...)
 }

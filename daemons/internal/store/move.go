@@ -89,7 +89,7 @@ func (s *Store) ListRenames(ctx context.Context, host string) (renames []hardwar
 		}
 		var text *string
 		_, err := t.selectOne(ctx, &text, "SELECT register FROM go_cyborg_registers WHERE hostname = ? AND has_renames = TRUE", host)
-		renames = decodeOrZero[hardware.Register](text).Renames
+		renames = decodeRegister(text).Renames
 		return err
 	})
 	return renames, err

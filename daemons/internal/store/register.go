@@ -47,6 +47,10 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 		if err != nil {
 			return err
 		}
+		if register.Digest == hardware.DamagedDigest {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "stored identities of the PCI functions are damaged; rebuilding them", slog.String("host", host))
+			register = hardware.RebuildRegister(census, inventory.Devices, former)
+		}
 		outcome = register.Follow(census, inventory.Devices, former)
 		if err := t.moveDevices(ctx, host, inventory.Devices, register, &outcome); err != nil {
 			return err
@@ -64,11 +68,11 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 
 // saveMismatches updates a locked hardware record if a census has changed it.
 func (t *tx) saveMismatches(ctx context.Context, host string, record hardware.Record, outcome hardware.Outcome) error {
-	if len(outcome.Moves) == 0 && reflect.DeepEqual(record.Mismatches, outcome.Mismatches) {
+	if len(outcome.Moves) == 0 && record.Damage == "" && reflect.DeepEqual(record.Mismatches, outcome.Mismatches) {
 		return nil
 	}
 	record = outcome.ApplyToRecord(record)
-	if len(record.Mismatches) > 0 { // binds and reports skip their checks on a host without a topology
+	if record.RestrictsBinds() { // binds and reports skip their checks on a host without a topology
 		if err := t.createTopology(ctx, host); err != nil {
 			return err
 		}
@@ -92,14 +96,15 @@ func (s *Store) logCensus(ctx context.Context, host string, former hardware.Reco
 	}
 }
 
-// checkCensus refuses an inspection whose census is not the stored one, as after a restore. The agent then sends the
-// census again before it reports.
-func (t *tx) checkCensus(ctx context.Context, host, digest string) error {
+// checkCensus refuses an inspection whose census is not the stored one, as after a restore, or whose mismatches are lost.
+// The agent then sends the census again before it reports.
+func (t *tx) checkCensus(ctx context.Context, host, digest string, status hardware.Status) error {
 	if digest == "" {
 		return nil
 	}
 	register, err := t.readRegister(ctx, host)
-	if err == nil && register.Digest != digest {
+	needsCensus := register.Digest != digest || status.Damage == hardware.NeedsCensus
+	if err == nil && needsCensus {
 		return &cyborg.StaleHandleError{UUID: "of host " + host, Field: hardware.FactCensus}
 	}
 	return err
@@ -180,7 +185,7 @@ func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardw
 		return nil, false, err
 	}
 	for _, row := range rows {
-		if m := decodeOrZero[hardware.Status](row.Status).FindWrongDevice(row.Info); m != nil {
+		if m := decodeStatus(row.Status).FindWrongDevice(row.Info); m != nil {
 			return m, false, nil
 		}
 		if address, _ := hardware.ParseAddress(row.Info); address != listed[row.ID] {
@@ -197,15 +202,16 @@ func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device
 	}
 	var text *string
 	found, err := t.selectOne(ctx, &text, "SELECT w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
-		" WHERE d.uuid = ? AND w.has_unusable = TRUE", device)
-	if !found {
+		" WHERE d.uuid = ?", device)
+	status := decodeStatus(text)
+	c.IsStatusUnreadable = status.Damage != "" && c.State != nvme.Cleaning // a running erase has passed this check
+	if !found || !status.RestrictsBinds() {
 		return err
 	}
 	h, err := t.readWholeDevices(ctx, "d.uuid", device)
 	if err != nil || len(h.Devices) == 0 {
 		return err
 	}
-	status := decodeOrZero[hardware.Status](text)
 	c.Mismatch = status.FindCleanupObstacle(&h.Devices[0])
 	c.Guests = status.ListGuestsOf(&h.Devices[0])
 	if c.Guests == nil || c.State != nvme.Cleaning {
@@ -250,7 +256,7 @@ func (c *EraseCandidate) FindForeignGuest() string {
 func (t *tx) readHardwareStatus(ctx context.Context, host string) (hardware.Status, error) {
 	var text *string
 	_, err := t.selectOne(ctx, &text, "SELECT status FROM go_cyborg_hardware WHERE hostname = ?", host)
-	return decodeOrZero[hardware.Status](text), err
+	return decodeStatus(text), err
 }
 
 // lockRegister locks and reads the hardware record and the register of a host.
@@ -265,12 +271,11 @@ func (t *tx) lockRegister(ctx context.Context, host string) (record hardware.Rec
 	return record, register, err
 }
 
-// readRegister returns the zero value if the host has no register, or a damaged one. The next census then starts from the
-// stored devices, as after an upgrade.
+// readRegister returns the zero value if the host has no register. A damaged one has only [hardware.DamagedDigest].
 func (t *tx) readRegister(ctx context.Context, host string) (hardware.Register, error) {
 	var text *string
 	_, err := t.selectOne(ctx, &text, "SELECT register FROM go_cyborg_registers WHERE hostname = ?", host)
-	return decodeOrZero[hardware.Register](text), err
+	return decodeRegister(text), err
 }
 
 func (t *tx) saveRegister(ctx context.Context, host string, register hardware.Register) error {

@@ -72,7 +72,7 @@ func (r ruling) describe(device string) string {
 	text := waiting + string(r.reason)
 	giveUp := "give up the data with cyborg-manage nvme allow-erase " + device + " --reason TEXT"
 	switch {
-	case r.reason == erasepolicy.WaitForIdentity:
+	case r.reason == erasepolicy.WaitForIdentity, r.reason == erasepolicy.WaitForInspection:
 		return text + "; follow the advice of cyborg-manage host show"
 	case r.reason == erasepolicy.WaitForDefinition:
 		return text + "; save that guest's data, then remove the guest from the device's host"

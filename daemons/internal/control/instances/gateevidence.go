@@ -43,6 +43,7 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 // storedFacts returns the facts that the database has, with room for the answers of Nova and Placement.
 func storedFacts(c store.EraseCandidate) erasepolicy.ConductorFacts {
 	facts := erasepolicy.ConductorFacts{
+		IsStatusUnreadable:    c.IsStatusUnreadable,
 		IsAddressUntrusted:    c.Mismatch != nil,
 		IsDefinedForGuest:     c.FindForeignGuest() != "",
 		IsHeldElsewhere:       len(c.Bound) > 0,
