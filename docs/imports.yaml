@@ -199,8 +199,8 @@ packages:
   # the program cyborg-manage. Out of scope: SQL, decisions.
   daemons/internal/cmd/manage: [arq, daemons/internal/**, nvme, nvme/pool, ovo/cyborg, reconcile, reconcile/**, rpc, rpc/amqp]
   # cyborg-standalone: all services in one process. Out of scope: service logic.
-  daemons/internal/cmd/standalone: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/**, nvme/pool, ovo, ovo/**,
-    pci, pci/sysfs, reconcile, reconcile/**, rpc, rpc/memory]
+  daemons/internal/cmd/standalone: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/**, internal/statedir,
+    nvme/pool, ovo, ovo/**, pci, pci/sysfs, reconcile, reconcile/**, rpc, rpc/memory]
   # the scenario and simulated host of make demo; the fleet of serve --demo. Out of scope: service logic.
   daemons/internal/cmd/standalone/demo: [daemons/agent, daemons/agent/nvmedriver/**, daemons/agent/pcidriver, daemons/internal/**,
     internal/backoff, nvme, nvme/nvmesim, ovo/cyborg, pci, pci/**, reconcile, reconcile/placement, rpc]
@@ -245,7 +245,7 @@ packages:
     rpc/amqp]
   # creates the drivers named in [agent] enabled_drivers. Out of scope: driver logic.
   daemons/internal/drivers: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/config,
-    daemons/internal/drivers/*, daemons/internal/service, internal/busscan, ovo/cyborg, pci, pci/specschema]
+    daemons/internal/drivers/*, daemons/internal/service, internal/busscan, ovo/cyborg, pci, pci/specschema, pci/sysfs]
   # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
   daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, internal/busscan, ovo,
     ovo/cyborg, ovo/pyjson, pci, pci/mdev]

@@ -88,21 +88,19 @@ func (s Selector) collectWarnings(decisions []Decision, matching [][]*Rule, fact
 			vfs[*d.Device.Parent]++
 		}
 	}
-	byRule, count := map[*Rule][]Warning{}, map[*Rule]int{}
+	byRule := map[*Rule][]Warning{}
+	selected := map[*Rule][]*Device{}
 	for i, d := range decisions {
 		if d.isSelected() {
 			rule := matching[i][0]
-			count[rule]++
+			selected[rule] = append(selected[rule], &decisions[i].Device)
 			byRule[rule] = append(byRule[rule], decisionWarnings(d, matching[i], vfs[d.Device.Address], facts)...)
 		}
 	}
 	var out []Warning
 	for i := range s.Spec.Rules {
 		rule := &s.Spec.Rules[i]
-		if n := count[rule]; n > 0 && rule.matchesAll() {
-			out = append(out, Warning{WarnMatchesAll, rule.Location.String(), fmt.Sprintf(
-				"the rule restricts nothing and selects %d of the host's %d pci devices; add vendor_id and product_id", n, len(decisions))})
-		}
+		out = append(out, rule.checkBreadth(selected[rule], len(decisions))...)
 		out = append(out, byRule[rule]...)
 	}
 	return out
@@ -122,11 +120,7 @@ func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) [
 			"managed is %t because of %s; %s also matches and sets %t, but is ignored",
 			d.Managed, d.Rule, matching[later].Location, *matching[later].Managed)})
 	}
-	if cleaning := slices.IndexFunc(matching, func(r *Rule) bool { return r.Cleanup != nil }); cleaning > 0 {
-		out = append(out, Warning{WarnCleanupIgnored, where, fmt.Sprintf(
-			"the device is not cleaned between guests, because %s selects it; put %s first to use its cleanup_command",
-			d.Rule, matching[cleaning].Location)})
-	}
+	out = append(out, checkLaterRules(d.Device.Address, matching)...)
 	if d.Device.Class.IsForwardingBridge() && matching[0].isVendorOnly() {
 		out = append(out, Warning{WarnBridge, where, fmt.Sprintf(
 			"the device is a bridge (class %s) selected by a vendor-only rule; assigning it to a guest removes the devices behind it "+

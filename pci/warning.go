@@ -7,7 +7,7 @@ type WarningCode string
 
 // The kinds of warnings.
 const (
-	// WarnMatchesAll is reported when a rule without any property selects every device.
+	// WarnMatchesAll is reported when a rule without any property selects every device, or a broad rule covers the host's chipset.
 	WarnMatchesAll WarningCode = "matches_all"
 	// WarnBridge is reported when a vendor-only rule selected a forwarding bridge; see [Class.IsForwardingBridge].
 	WarnBridge WarningCode = "bridge"
@@ -17,9 +17,12 @@ const (
 	WarnUnusedKey WarningCode = "unused_key"
 	// WarnForeignClass is reported when a rule sets a standard resource class that device profiles cannot request.
 	WarnForeignClass WarningCode = "foreign_class"
-	// WarnCleanupIgnored is reported when only a later matching rule has a cleanup command; the first rule wins, so the
-	// function is not cleaned.
+	// WarnCleanupIgnored is reported when the cleanup command of a matching rule does not run, because an earlier rule or
+	// another driver takes the function.
 	WarnCleanupIgnored WarningCode = "cleanup_ignored"
+	// WarnSetIgnored is reported when a function is not in the set of a matching rule, because an earlier rule or another
+	// driver takes it.
+	WarnSetIgnored WarningCode = "set_ignored"
 	// WarnManagedDiffers is reported when a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
 	// WarnNotAssignable is reported when managed=false is set for a function that is not bound to an

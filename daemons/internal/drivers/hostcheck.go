@@ -39,7 +39,8 @@ type HostCheck struct {
 	Options Options
 	Host    Host // Logger is required
 
-	last []pci.Warning
+	last  []pci.Warning
+	rules *pci.DeviceSpec // nil until parseRules has succeeded
 }
 
 // LogWarnings logs the warnings that are new since the previous call. reported maps driver names to their devices.
@@ -56,7 +57,7 @@ func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 	}
 	uses, owners := listUses(reported)
 	warnings = slices.Concat(warnings, checkTopology(present, uses, owners), c.checkFunctions(present, owners), c.checkVGPUs(present, uses, owners),
-		c.checkHostUses(uses), checkSharedGroups(present, uses), checkNova(c.Options.NovaFiles, present, uses))
+		c.checkHostUses(uses), checkSharedGroups(present, uses), checkNova(c.Options.NovaFiles, present, uses), c.checkIgnoredRules(present, reported))
 	for _, w := range pci.NewWarnings(warnings, c.last) {
 		c.Host.Logger.Warn(w.Message, "where", w.Where, "code", string(w.Code))
 	}
