@@ -52,6 +52,12 @@ func New(cfg pcidriver.Config, o Options) (agent.Driver, error) {
 	if d.Driver, err = pcidriver.New(cfg); err != nil {
 		return nil, err
 	}
+	for _, r := range d.rules {
+		if ignoresAddresses(r.Cleanup.Command) {
+			d.log.Warn(`the inline script of cleanup_command reads no address, and passes none to its programs; use "$@" in it, `+
+				"or add a name after the script if it needs no address", "where", r.Location.String())
+		}
+	}
 	return d, nil
 }
 
@@ -95,7 +101,7 @@ func (d *Driver) CleansFunction(function pci.Address) bool { return d.findCleanu
 func (d *Driver) CleanupTurns() chan struct{} { return d.turns }
 
 // CleanFunctions runs the command of the functions, with their addresses as its last arguments. The members of a stored set
-// can have different commands after the rules have changed. Each command then runs once, for its own functions.
+// can have different commands after the rules have changed. Each command then runs for its own functions.
 func (d *Driver) CleanFunctions(ctx context.Context, functions []pci.Address) error {
 	var cleanups []*pci.Cleanup
 	addresses := map[*pci.Cleanup][]string{}
@@ -110,27 +116,30 @@ func (d *Driver) CleanFunctions(ctx context.Context, functions []pci.Address) er
 		addresses[cleanup] = append(addresses[cleanup], function.String())
 	}
 	for _, cleanup := range cleanups {
-		if err := d.runCleanup(ctx, cleanup, addresses[cleanup]); err != nil {
-			return err
+		for _, command := range planRuns(cleanup.Command, addresses[cleanup]) {
+			if err := d.runCleanup(ctx, cleanup, command); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func (d *Driver) runCleanup(ctx context.Context, cleanup *pci.Cleanup, addresses []string) error {
+func (d *Driver) runCleanup(ctx context.Context, cleanup *pci.Cleanup, command []string) error {
 	program := cleanup.Command[0]
 	if err := checkProgram(program); err != nil { // it may have changed since the agent started
 		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, cleanup.Timeout, fmt.Errorf("killed after its cleanup_timeout of %.0f s", cleanup.Timeout.Seconds()))
 	defer cancel()
-	output, err := d.run(ctx, slices.Concat(cleanup.Command, addresses))
+	output, err := d.run(ctx, command)
 	if _, hasSurvivors := errors.AsType[*survivorError](err); !hasSurvivors {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w; output: %q", program, err, output)
 	}
+	addresses := slices.Compact(slices.Sorted(slices.Values(command[len(cleanup.Command):])))
 	d.log.Info("cleanup command succeeded", "program", program, "addresses", strings.Join(addresses, " "), "output", output)
 	return nil
 }

@@ -284,3 +284,21 @@ func TestUsedSetWaitsForTheCommandOfAPresentMember(t *testing.T) {
 		h.expect(set, reconcile.StatePendingCleaning, 0)
 	})
 }
+
+func TestInlineLoopSkipsNoMemberOfASet(t *testing.T) {
+	withCommandHost(t, func(h *commandHost) {
+		h.configure(asSet + `, "cleanup_command": ["/bin/sh", "-ec", "for a; do echo $$a >>` + h.dir + `/runs; done"]`)
+		h.expectRuns(gpuOne, gpuTwo)
+	})
+}
+
+func TestAgentLogsOnceThatAnotherDriverIgnoresACommand(t *testing.T) {
+	withCommandHost(t, func(h *commandHost) {
+		h.host.Hardware.Config = "[agent]\nenabled_drivers = nvidia_gpu_driver\n[pci]\n" + `device_spec = {"address": "` + gpuOne + `"` + h.command + "}"
+		h.host.StartAgent()
+		h.expectRuns()
+		if got := h.Log.Count("is ignored, because nvidia_gpu_driver offers"); got != 1 {
+			t.Errorf("got %d warnings, want 1", got)
+		}
+	})
+}

@@ -1,0 +1,138 @@
+package cleanupcmd
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The ways in which a shell script reads its parameters.
+const (
+	// numberedPattern matches $1 and ${1...}, and captures the number.
+	numberedPattern = `\$(\d)|\$\{(\d+)`
+	// listPattern matches what can read any number of arguments: $@, $*, $#, ${!i}, a for loop without "in", and some words.
+	listPattern = `\$\{?[@*#]|\$\{!|\bfor\s+\w+\s*(;|\n|\sdo\b)|\b(shift|getopts|eval|BASH_ARGV)\b|\$\{?argv`
+	// sourcePattern matches the inclusion of another file, which sees the same parameters.
+	sourcePattern = `(^|[\s;&|(])(\.|source)\s`
+	// functionPattern matches the definition of a function, whose numbered parameters are its own.
+	functionPattern = `\w\s*\(\s*\)|\bfunction\s`
+	// joinedPattern matches "$0" "$@", with which a script restores its first argument.
+	joinedPattern = `\$\{?0\}?"? +"?\$\{?[@*]`
+)
+
+// planRuns returns the command lines that together clean all addresses, of which there is at least one.
+//
+// The addresses usually just follow the command. But sh -c takes the word after its script as $0, so a loop over the
+// arguments would skip the first card and succeed. An address still goes there, for the scripts that expect it.
+func planRuns(command, addresses []string) [][]string {
+	unchanged := [][]string{slices.Concat(command, addresses)}
+	script, isInline := findInlineScript(command)
+	if !isInline {
+		return unchanged
+	}
+	use := analyzeScript(script)
+	last := len(addresses) - 1
+	readsFixedCount := !use.readsList && use.readsAny()
+	numbersAllFromZero := readsFixedCount && use.readsZero && use.highest == last && !use.hasFunction
+	zero := addresses[0]
+	switch {
+	case use.isJoined, numbersAllFromZero && last > 0:
+		return unchanged
+	case readsFixedCount && use.highest < len(addresses): // one run cannot reach every member of a set
+		var runs [][]string
+		for _, address := range addresses {
+			runs = append(runs, slices.Concat(command, []string{address, address}))
+		}
+		return runs
+	case use.readsZero && use.highest > 0: // the script then sees every address, whether it counts from $0 or from $1
+		zero = addresses[last]
+	}
+	return [][]string{slices.Concat(command, []string{zero}, addresses)}
+}
+
+// ignoresAddresses reports whether a command is an inline script that reads no parameter, such as sh -c /path/to/program.
+func ignoresAddresses(command []string) bool {
+	script, isInline := findInlineScript(command)
+	return isInline && !analyzeScript(script).readsAny()
+}
+
+// parameterUse says which parameters a script mentions. Quoting is ignored, so the script may read fewer.
+type parameterUse struct {
+	readsZero   bool
+	highest     int // the highest numbered parameter
+	readsList   bool
+	hasFunction bool
+	isJoined    bool // the arguments appear only directly after $0
+}
+
+func (u parameterUse) readsArguments() bool { return u.readsList || u.highest > 0 }
+
+func (u parameterUse) readsAny() bool { return u.readsZero || u.readsArguments() }
+
+func analyzeScript(script string) parameterUse {
+	use := findParameters(script)
+	use.hasFunction = regexp.MustCompile(functionPattern).MatchString(script)
+	rest := regexp.MustCompile(joinedPattern).ReplaceAllString(script, "")
+	use.isJoined = rest != script && !findParameters(rest).readsArguments()
+	return use
+}
+
+func findParameters(script string) parameterUse {
+	use := parameterUse{readsList: regexp.MustCompile(listPattern + "|" + sourcePattern).MatchString(script)}
+	for _, match := range regexp.MustCompile(numberedPattern).FindAllStringSubmatch(script, -1) {
+		number, _ := strconv.Atoi(match[1] + match[2]) // an overflow gives the largest value
+		use.readsZero = use.readsZero || number == 0
+		use.highest = max(use.highest, number)
+	}
+	return use
+}
+
+// findInlineScript returns the script of a command whose next word would become a shell's $0. The shell may follow a wrapper,
+// such as env, timeout or busybox. A program of another name counts as a shell if its script has a $ and reads parameters.
+func findInlineScript(command []string) (script string, isInline bool) {
+	for i, word := range command {
+		name := filepath.Base(word)
+		script, operands, hasScript := parseShellArguments(command[i+1:])
+		if !hasScript {
+			continue
+		}
+		looksLikeShell := strings.Contains(script, "$") && analyzeScript(script).readsAny()
+		isLastWord := len(operands) == 0 && (isShell(name) || looksLikeShell)
+		precedesUser := len(operands) == 1 && (name == "su" || name == "runuser") // these pass further words to sh -c
+		if isLastWord || precedesUser {
+			return script, true
+		}
+	}
+	return "", false
+}
+
+func isShell(name string) bool {
+	return slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "ksh93", "mksh", "posh", "rbash", "yash", "zsh"}, name)
+}
+
+// parseShellArguments returns the script that the option -c announces, and the words after it.
+func parseShellArguments(words []string) (script string, operands []string, hasScript bool) {
+	next := 0
+	for next < len(words) && isOption(words[next]) {
+		option := words[next]
+		next++
+		if option == "--" {
+			break
+		}
+		if option == "--rcfile" || option == "--init-file" {
+			next++
+		}
+		if !strings.HasPrefix(option, "--") {
+			hasScript = hasScript || strings.Contains(option, "c")
+			next += strings.Count(strings.ToLower(option), "o") // -o and -O take a value
+		}
+	}
+	if !hasScript || next >= len(words) {
+		return "", nil, false
+	}
+	return words[next], words[next+1:], true
+}
+
+func isOption(word string) bool { return strings.HasPrefix(word, "-") || strings.HasPrefix(word, "+") }
