@@ -157,6 +157,7 @@ type Manager struct {
 
 	// Only [Manager.RemindAgents] uses the next two fields.
 	capLogged bool            // the RPC cap that blocks NVMe binds has been logged
+	busyHosts map[string]bool // hosts on which the last RemindAgents saw a running cleanup command
 	overdue   map[string]bool // UUIDs of the drives whose overdue erase has been logged
 
 	programming chan struct{} // semaphore with one element per FPGA being programmed

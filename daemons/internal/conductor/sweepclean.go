@@ -22,13 +22,17 @@ func (m *Manager) RemindAgents(ctx context.Context) error {
 	var hosts sync.WaitGroup // an unreachable host must not delay the others
 	defer hosts.Wait()
 	notified := map[string]bool{}
-	m.logOverdueErases(pending)
 	for _, d := range pending {
 		if !notified[d.Host] { // one message makes the agent check all its drives
 			notified[d.Host] = true
 			hosts.Go(func() { m.teardown.Clean(ctx, d.Host, arq.Device{UUID: d.UUID, Type: arq.DeviceTypeNVMe}) })
 		}
 	}
+	unqueued, err := m.omitQueuedCleanups(ctx, pending)
+	if err != nil {
+		return err
+	}
+	m.logOverdueErases(unqueued)
 	return m.logAgentCap(ctx)
 }
 

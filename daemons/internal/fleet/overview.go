@@ -115,12 +115,19 @@ func (h *Host) addDeviceProblems(d *Device, now time.Time) {
 		if reason.Code.isProblem() {
 			h.addProblem(d.Address, reason)
 		}
-		if reason.Code == CodeErasePending && now.Sub(d.Erase.Since) > time.Hour {
+		if reason.Code == CodeErasePending && now.Sub(d.Erase.Since) > time.Hour && !h.isQueued(d) {
 			h.addProblem(d.Address, Reason{
 				CodeEraseOverdue, "the erase has been pending for over an hour", "ask the agent with " + formatCommand("host show", h.Name),
 			})
 		}
 	}
+}
+
+// isQueued reports whether a pending device waits for another card's cleanup command.
+func (h *Host) isQueued(d *Device) bool {
+	return store.IsCleanedInTurn(d.Type) && slices.ContainsFunc(h.Devices, func(other Device) bool {
+		return store.IsCleanedInTurn(other.Type) && other.Erase != nil && other.Erase.Running
+	})
 }
 
 func (h *Host) addProblem(address string, reason Reason) {

@@ -27,6 +27,7 @@ func (s *Store) requestsWhere(ctx context.Context, op, where string, args ...any
 type PendingCleanup struct {
 	UUID  string                `db:"uuid"`
 	Host  string                `db:"hostname"`
+	Type  string                `db:"type"`
 	State reconcile.DeviceState `db:"device_state"`
 	Since *time.Time            `db:"updated_at"` // nil if the row has never been updated
 }
@@ -53,7 +54,7 @@ func (s *Store) ReleasedDrives(ctx context.Context, before time.Time) ([]Pending
 }
 
 func (s *Store) selectCleanups(ctx context.Context, op, where string, args ...any) ([]PendingCleanup, error) {
-	return queryList[PendingCleanup](ctx, s, op, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE "+needsCleanup+
+	return queryList[PendingCleanup](ctx, s, op, "SELECT d.uuid, d.hostname, d.`type`, d.device_state, d.updated_at FROM devices d WHERE "+needsCleanup+
 		" AND ("+where+") ORDER BY d.id", args...)
 }
 

@@ -82,7 +82,7 @@ func TestNoOptionChangesTheClassGuard(t *testing.T) {
 		}
 	}
 	slices.Sort(pci)
-	if !slices.Equal(pci, []string{"device_spec", "exclude_list"}) || !slices.Equal(workaround, []string{"workarounds"}) {
+	if !slices.Equal(pci, []string{"cleanup_concurrency", "device_spec", "exclude_list"}) || !slices.Equal(workaround, []string{"workarounds"}) {
 		t.Errorf("options of [pci]: %q; sections with the workaround: %q", pci, workaround)
 	}
 }
