@@ -20,15 +20,26 @@ func (p *Process) OperationsHandler(local bool) http.Handler {
 	mux.HandleFunc("GET /readyz", p.serveReady)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(p.Registry, promhttp.HandlerOpts{}))
 	if local {
-		mux.HandleFunc("GET /debug/report", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			p.WriteReport(w)
-		})
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		mux.Handle("GET /debug/", p.newDebugHandler())
 	}
 	return mux
+}
+
+// newDebugHandler checks the Host header, except on a Unix socket: no browser connects to one, and its clients invent a name.
+// The monitoring endpoints accept any name, because scrapers and probes reach them through proxies.
+func (p *Process) newDebugHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /debug/report", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		p.WriteReport(w)
+	})
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	if strings.HasPrefix(p.Config.String("operations", "listen"), unixPrefix) {
+		return mux
+	}
+	return RequireLoopbackHost(mux)
 }
 
 func (p *Process) serveReady(w http.ResponseWriter, _ *http.Request) {

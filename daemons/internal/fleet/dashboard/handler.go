@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/erasure"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
 //go:embed assets templates
@@ -72,7 +73,7 @@ func New(reader *fleet.Reader, archive erasure.Archive, log *slog.Logger) (http.
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, r, &fleet.NotFoundError{Kind: "page", Name: r.URL.Path})
 	})
-	return guardRequests(mux), nil
+	return guardRequests(service.RequireLoopbackHost(mux)), nil
 }
 
 // guardRequests keeps other web sites from reading or embedding the pages.
@@ -84,10 +85,6 @@ func guardRequests(next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-store")
-		if !isLoopback(r.Host) {
-			http.Error(w, "The Host header must be localhost or a loopback address. Use ssh -L from another machine.", http.StatusForbidden)
-			return
-		}
 		next.ServeHTTP(w, r)
 	})
 }

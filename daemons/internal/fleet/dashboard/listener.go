@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"os"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 // Listen listens on a loopback address:port or on unix:PATH. A socket admits only its owner and group.
 func Listen(address string) (net.Listener, error) {
 	path, isSocket := strings.CutPrefix(address, "unix:")
-	if !isSocket && !isLoopback(address) {
+	if !isSocket && !service.IsLoopback(address) {
 		return nil, fmt.Errorf("listen on %q: the dashboard names tenants and has no login, so it serves only loopback addresses; "+
 			"use 127.0.0.1:PORT or unix:PATH, and ssh -L from another machine", address)
 	}
@@ -34,11 +33,4 @@ func URL(l net.Listener) string {
 		return "unix:" + l.Addr().String()
 	}
 	return "http://" + l.Addr().String() + "/"
-}
-
-// isLoopback reports whether host[:port] names this machine. It resolves no names, because any web site can point its
-// own name at 127.0.0.1. It ignores the port, which a tunnel can change.
-func isLoopback(address string) bool {
-	host := (&url.URL{Host: address}).Hostname()
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
