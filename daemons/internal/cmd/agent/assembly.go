@@ -16,6 +16,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
+// CleanupDir is the part of the state directory that holds the records of cleaned cards.
+const CleanupDir = "cleanup"
+
 // Assembly holds the inputs of [Daemon.Assemble].
 type Assembly struct {
 	Config    *config.Config
@@ -80,7 +83,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // by setting this option, the operator confirms that all conductors are upgraded
 	c.PCI, c.NetworksFile = host.PCI, a.Options.StateFile("physical-networks")
-	c.Sysfs, c.StateDir = d.Sysfs, filepath.Join(a.Config.String("DEFAULT", "state_path"), "cleanup")
+	c.Sysfs, c.StateDir = d.Sysfs, filepath.Join(a.Options.StateDir, CleanupDir)
 	runner, err := agent.New(c)
 	if err != nil {
 		return nil, nil, err

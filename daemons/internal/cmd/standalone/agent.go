@@ -74,7 +74,7 @@ func (s *Services) driverOptions(cfg *config.Config) drivers.Options {
 	return applyWrapper(s.cfg.Hooks.Options, optionsOf(cfg, s.cfg.StateDir))
 }
 
-// optionsOf returns the driver options, with the NVMe state placed in stateDir.
+// optionsOf returns the driver options, with the agent's state placed in stateDir.
 func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	o := drivers.OptionsOf(cfg)
 	o.StateDir, o.NVMe.Folder = stateDir, filepath.Join(stateDir, "nvme")

@@ -43,7 +43,7 @@ func ServeCommand() cli.Command {
 	command.Use, command.Short = "serve", "Run the API, conductor, agent, database and Placement in one process"
 	command.Flags = []config.Option{
 		cli.StringFlag("sysfs", "root of the PCI tree (default "+defaultSysfs+")"),
-		cli.StringFlag("state-dir DIR", "directory for the database and the NVMe state (default "+defaultStateDir+")"),
+		cli.StringFlag("state-dir DIR", "directory for the database and the agent's state (default "+defaultStateDir+")"),
 		cli.StringFlag("listen ADDR", "address:port of the API (default "+defaultListen+")"),
 		cli.StringFlag("dashboard-listen ADDRESS", "address:port or unix:PATH of the dashboard (default: a free port of 127.0.0.1)"),
 	}

@@ -30,9 +30,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
+const databaseFile = "cyborg.sqlite"
+
 // Config configures the services.
 type Config struct {
-	StateDir  string                // directory for the database and the NVMe state; created if missing
+	StateDir  string                // directory for the database and the agent's state; created if missing
 	Listen    string                // host:port of the REST API, loopback only
 	Hosts     []string              // compute hosts to create in Placement, as nova-compute would
 	Options   *config.Config        // nil uses the defaults; options that name other services are ignored
@@ -92,7 +94,10 @@ func (s *Services) openStore(ctx context.Context) error {
 	if err := os.MkdirAll(s.cfg.StateDir, 0o750); err != nil {
 		return fmt.Errorf("state directory: %w; choose another with --state-dir", err)
 	}
-	file, err := filepath.Abs(filepath.Join(s.cfg.StateDir, "cyborg.sqlite"))
+	if err := s.adoptCleanupRecords(); err != nil {
+		return fmt.Errorf("state directory: %w; correct that path, or choose a writable directory with --state-dir", err)
+	}
+	file, err := filepath.Abs(filepath.Join(s.cfg.StateDir, databaseFile))
 	if err != nil {
 		return fmt.Errorf("state directory: %w", err)
 	}
@@ -115,7 +120,7 @@ func (s *Services) openPlacement() error {
 	if s.placement, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		return fmt.Errorf("open the Placement listener: %w", err)
 	}
-	s.cloud, s.parts = cloud, append(s.parts, service.HTTP("placement", s.placement, handler, s.log))
+	s.cloud, s.parts = cloud, append(s.parts, service.HTTP("placement", s.placement, service.RequireLoopbackHost(handler), s.log))
 	return nil
 }
 
@@ -143,8 +148,9 @@ func (s *Services) openControlPlane() (err error) {
 	if err != nil {
 		return err
 	}
+	handler := service.RequireLoopbackHost(applyWrapper[http.Handler](hooks.Handler, s.plane.Handler))
 	s.parts = append(s.parts, service.Part{Name: "conductor", Run: s.plane.Run},
-		s.startAfterConductor(service.HTTP("api", s.api, applyWrapper[http.Handler](hooks.Handler, s.plane.Handler), s.log)))
+		s.startAfterConductor(service.HTTP("api", s.api, handler, s.log)))
 	return nil
 }
 
@@ -166,11 +172,10 @@ func (s *Services) listen() (err error) {
 
 // checkLoopback rejects non-loopback addresses, because the API requires no token.
 func checkLoopback(address string) error {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
+	if _, _, err := net.SplitHostPort(address); err != nil {
 		return fmt.Errorf("listen on %s: %w; use HOST:PORT", address, err)
 	}
-	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+	if !service.IsLoopback(address) {
 		return fmt.Errorf("listen on %s: the REST API has no authentication, so it serves loopback addresses only; use 127.0.0.1", address)
 	}
 	return nil
