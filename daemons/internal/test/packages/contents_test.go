@@ -82,3 +82,14 @@ func TestPackageHasManualLicencesCommitAndPinnedGo(t *testing.T) {
 		}
 	}
 }
+
+func TestPackageHasAnExecutableResetScriptAndADropInForItsUnit(t *testing.T) {
+	root := t.TempDir()
+	runOnHost(t, "dpkg-deb", "--extract", findDeb(t), root)
+	runOnHost(t, "test", "-x", filepath.Join(root, "usr/share/go-cyborg/reset-pci"))
+	want := runOnHost(t, "sed", "-n", "s/^ExecStart=//p", filepath.Join(root, "usr/lib/systemd/system/go-cyborg-agent.service"))
+	got := runOnHost(t, "sed", "-n", "s/^ExecStart=!//p", filepath.Join(root, "usr/share/go-cyborg/run-as-root.conf"))
+	if got != want {
+		t.Errorf("the drop-in starts %q, want %q", got, want)
+	}
+}
