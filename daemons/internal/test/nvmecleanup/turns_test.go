@@ -18,7 +18,7 @@ import (
 
 const (
 	queuedCards = 8
-	slowCommand = 9*time.Minute + 30*time.Second // just below the default timeout; the last card waits for over an hour
+	slowCommand = 2 * time.Minute // longer than a lease; the last card waits for longer than the default timeout
 )
 
 // queueHost has cards with a simulated command, which counts its concurrent runs.
@@ -73,6 +73,11 @@ func (h *queueHost) restart(option string) {
 	h.host.StartAgent()
 }
 
+// backdate lets the cards of a state appear to have had it for a day.
+func (h *queueHost) backdate(state reconcile.DeviceState) {
+	h.Exec("UPDATE devices SET updated_at = ? WHERE device_state = ?", time.Now().UTC().Add(-24*time.Hour).Format(time.DateTime), string(state))
+}
+
 func (h *queueHost) expectCards(state reconcile.DeviceState, want int) {
 	h.Helper()
 	got := 0
@@ -114,6 +119,7 @@ func TestQueuedCardsCauseNoTimeoutLeaseOrAlert(t *testing.T) {
 	withQueueHost(t, slowCommand, func(h *queueHost) {
 		h.restart("")
 		h.Pass(slowCommand - time.Minute)
+		h.backdate(reconcile.StatePendingCleaning)
 		for done := range queuedCards {
 			h.expectCards(reconcile.StateAvailable, done)
 			h.expectCards(reconcile.StateCleaning, 1)
@@ -135,19 +141,25 @@ func TestQueueOfADeadAgentBecomesOverdue(t *testing.T) {
 		h.restart("")
 		h.Pass(time.Minute)
 		h.host.StopAgent()
-		h.Pass(65 * time.Minute)
+		h.backdate(reconcile.StatePendingCleaning)
+		h.backdate(reconcile.StateCleaning)
+		h.Pass(2 * time.Minute)
 		h.expectOverdue(1)
+
+		h.restart("cleanup_concurrency = 8")
+		h.Pass(2 * slowCommand)
+		h.expectNoProblem()
 	})
 }
 
 func TestInterruptedCommandsResumeFirstAndKeepTheirLeases(t *testing.T) {
-	withQueueHost(t, 3*time.Minute, func(h *queueHost) {
+	withQueueHost(t, slowCommand, func(h *queueHost) {
 		h.restart("cleanup_concurrency = 3")
 		h.Pass(time.Minute)
 		h.expectPeak(3)
 
 		h.restart("")
-		h.Pass(150 * time.Second) // longer than a lease
+		h.Pass(110 * time.Second) // longer than a lease
 		h.expectCards(reconcile.StateCleaning, 3)
 		h.expectNoProblem()
 		h.Pass(queuedCards * h.duration)
@@ -175,10 +187,16 @@ func TestBlockedCardTakesNoTurnAndIsOverdueBesideARunningCommand(t *testing.T) {
 		running := h.Boot(h.host.Provider("0000:10:00.0"))
 		deleted := h.Boot(h.host.Provider("0000:11:00.0"))
 		h.Must(h.Client.DeleteARQs(h.Context(), running.ARQs()[0].UUID))
-		h.Pass(time.Hour)
+		h.Pass(time.Minute)
 		deleted.Delete()
-		h.Pass(3 * time.Minute)
+		h.Pass(time.Minute)
+		h.backdate(reconcile.StatePendingCleaning)
+		h.Pass(2 * time.Minute)
 		h.expectCards(reconcile.StateCleaning, 1)
 		h.expectOverdue(1)
+
+		running.Delete()
+		h.Pass(2 * h.duration)
+		h.expectCards(reconcile.StateAvailable, queuedCards)
 	})
 }
