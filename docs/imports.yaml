@@ -48,7 +48,7 @@ packages:
 
   # addresses, device_spec, exclude_list, the class guard, Selector, and the strings used in reports. Out of scope: reading the
   # host.
-  pci: [internal/spelling, ovo/pyjson, ovo/pytext, pci/internal/pyre]
+  pci: [internal/cardserial, internal/spelling, ovo/pyjson, ovo/pytext, pci/internal/pyre]
   # remembers the interface names of functions that guests have. Out of scope: rule matching.
   pci/devnames: [internal/statedir, pci]
   # Python regular expressions for matching address fields. Out of scope: address parsing.
@@ -60,7 +60,7 @@ packages:
   # the JSON Schema of device_spec entries; the only user of the schema library. Out of scope: matching.
   pci/specschema: [pci]
   # scans the host's PCI tree; the root directory is configurable. Out of scope: selection rules.
-  pci/sysfs: [internal/blockuse, internal/hwtext, internal/pcibind, pci]
+  pci/sysfs: [internal/blockuse, internal/cardserial, internal/hwtext, internal/pcibind, pci]
   # builds a sysfs directory from a text recording, for the demo and tests. Out of scope: reading a tree.
   pci/sysfs/recorded: []
   # deprecated alias of pci/sysfs/recorded.
@@ -112,6 +112,8 @@ packages:
   internal/hwtext: []
   # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.
   internal/pcibind: []
+  # compares the serial numbers of cards, source by source. Out of scope: reading them.
+  internal/cardserial: []
   # made-up PCI addresses for absent devices whose address another has taken. Out of scope: which device gets one.
   internal/placeholder: [pci]
   # replays recorded test cases, each as a separate test. Out of scope: the recordings.
@@ -269,7 +271,7 @@ packages:
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
-  daemons/internal/hardware: [arq, internal/placeholder, nvme, pci, reconcile]
+  daemons/internal/hardware: [arq, internal/cardserial, internal/placeholder, nvme, pci, reconcile]
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
   # log formats, files, rotation and syslog. Out of scope: log messages.

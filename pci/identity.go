@@ -1,6 +1,10 @@
 package pci
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/go-cyborg/cyborg/internal/cardserial"
+)
 
 // Identity is the evidence by which a function is recognized when its address has changed. An empty string means that
 // the evidence is missing. The fields from DriveSerial to Path are listed from the strongest to the weakest.
@@ -17,7 +21,10 @@ type Identity struct {
 
 	// DriveSerial is the serial number of an NVMe drive. The kernel shows it only while the nvme driver has the drive.
 	DriveSerial string `json:"drive_serial,omitempty"`
-	// Serial is the PCIe Device Serial Number of the function's card.
+	// DSN is the PCIe Device Serial Number of the function's card, read from configuration space.
+	DSN string `json:"dsn,omitempty"`
+	// Serial is the sysfs attribute serial_number of the function's card. Linux 6.18 and later show the DSN there, and the
+	// driver amdgpu shows the board's own number. Values from different sources are never compared.
 	Serial string `json:"serial,omitempty"`
 	// Slot is the name of the physical slot, followed by the function's position on the card, as in "4/00.1".
 	Slot string `json:"slot,omitempty"`
@@ -34,6 +41,8 @@ type Sighting struct {
 	// Parent is the physical function of a virtual function, which has no identity of its own.
 	Parent *Address
 	Identity
+	// VFIndex is [Device.VFIndex], or nil.
+	VFIndex *int `json:",omitempty"`
 }
 
 // Known is a function that an earlier scan has shown. No two may have the same Address.
@@ -92,7 +101,11 @@ func differ(a, b string) bool { return a != "" && b != "" && a != b }
 
 // mayBe reports whether no serial number shows that two functions of one model are different.
 func (id *Identity) mayBe(other *Identity) bool {
-	return !differ(id.DriveSerial, other.DriveSerial) && !differ(id.Serial, other.Serial)
+	return !differ(id.DriveSerial, other.DriveSerial) && !id.cardSerials().Contradicts(other.cardSerials())
+}
+
+func (id *Identity) cardSerials() cardserial.Numbers {
+	return cardserial.Numbers{DSN: id.DSN, Attribute: id.Serial}
 }
 
 // isBehindBridge reports whether the function's path is known and leads through a bridge.

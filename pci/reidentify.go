@@ -12,23 +12,30 @@ import (
 // Only functions with the same IDs and function number are compared. The first of these rules that applies decides:
 //
 //  1. An operator has confirmed the address, or the function has kept its address and epoch.
-//  2. A drive's serial number, and then a PCIe serial number, occurs once among the known functions and once among the
+//  2. A drive's serial number, and then a card's serial number, occurs once among the known functions and once among the
 //     present ones. If a drive that shows no serial number is in a drive's old place, the result is ambiguous.
 //  3. A function is in the same slot, has the same path or, if a path is missing, has the same address, and no serial
 //     number contradicts that. If one function has vanished and another has appeared while bridges changed, all
-//     functions between the two may have shifted. Their paths and addresses are then no evidence.
+//     functions between the two may have shifted. Their paths and addresses are then no evidence. A slot's new
+//     name is ignored at the same port. If the slot's name and the port lead to different functions, the result is
+//     ambiguous, unless the ports have shifted while the slots have kept their names.
 //  4. A card with a new serial number is in the place of a card that is nowhere else. It is the replacement, unless it
 //     is a drive.
 //
-// A virtual function shares the result of its parent, and keeps its distance from the parent's address.
+// A virtual function shares the result of its parent, and keeps its index. If the index is unknown, it keeps its
+// distance from the parent's address, and is ambiguous if the card's virtual functions have other distances now.
 func Reidentify(known []Known, present []Sighting) []Match {
 	matches := make([]Match, len(known))
 	groups := groupByModel(known, present)
-	haveBridgesChanged := !maps.Equal(listKnownBridges(known), listPresentBridges(present))
+	bridges := listPresentBridges(present)
+	haveBridgesChanged := !maps.Equal(listKnownBridges(known), bridges)
+	arePortsUnchanged := len(bridges) > 0 && !haveBridgesChanged
 	for _, g := range groups {
 		g.pairUnchanged()
 		g.pairBySerial(func(id *Identity) string { return id.DriveSerial })
+		g.pairBySerial(func(id *Identity) string { return id.DSN })
 		g.pairBySerial(func(id *Identity) string { return id.Serial })
+		g.checkSlotNames(arePortsUnchanged)
 		g.pairByPosition()
 		g.unpairShifted(haveBridgesChanged)
 		g.pairReplacements()
@@ -50,6 +57,8 @@ type model struct {
 type group struct {
 	known   []*knownFunction
 	present []*presentFunction // in ascending address order
+	// areSlotsWeak means that the names of the slots may have shifted together with the ports.
+	areSlotsWeak bool
 }
 
 type knownFunction struct {
@@ -60,7 +69,7 @@ type knownFunction struct {
 	partner     *presentFunction // nil until paired
 	isWeak      bool             // only a path or an address supports the pair
 	isReplaced  bool
-	isContested bool // a serial number and the position lead to different functions
+	isContested bool // two kinds of evidence lead to different functions
 	isShifted   bool
 }
 
@@ -178,7 +187,9 @@ func (g *group) pairBySerial(serialOf func(*Identity) string) {
 			continue
 		}
 		p := bearers[serial][0]
-		if p.isTaken || differ(k.DriveSerial, p.DriveSerial) {
+		isSameDrive := k.DriveSerial != "" && k.DriveSerial == p.DriveSerial // outranks the card's numbers
+		isContradicted := !isSameDrive && !k.mayBe(&p.Identity)
+		if p.isTaken || isContradicted {
 			continue
 		}
 		// A drive may still be in its place, under another driver. The bearer would then be its second port.
@@ -195,8 +206,8 @@ func (g *group) pairBySerial(serialOf func(*Identity) string) {
 // pairByPosition applies rule 3. A function that was absent yields to the one that has had its position since.
 func (g *group) pairByPosition() {
 	for _, wasAbsent := range []bool{false, true} {
-		g.pairBy(func(s *Sighting) string { return s.Slot }, wasAbsent, false)
-		g.pairBy(func(s *Sighting) string { return s.FirmwarePath }, wasAbsent, true)
+		g.pairBy(slotOf, wasAbsent, g.areSlotsWeak)
+		g.pairBy(firmwarePathOf, wasAbsent, true)
 		g.pairBy(func(s *Sighting) string { return s.Path }, wasAbsent, true)
 		g.pairBy(func(s *Sighting) string { return s.Address.String() }, wasAbsent, true)
 	}
@@ -308,54 +319,4 @@ func (g *group) describe(k *knownFunction) Match {
 		return Match{Result: Ambiguous, Address: k.Address, Candidates: candidates, IsShifted: k.isShifted}
 	}
 	return Match{Result: Absent, Address: k.Address}
-}
-
-// matchVirtualFunctions sets the matches of the known virtual functions from those of their parents.
-func matchVirtualFunctions(known []Known, present []Sighting, matches []Match) {
-	physical := map[Address]int{}
-	for i := range known {
-		if known[i].Parent == nil {
-			physical[known[i].Address] = i
-		}
-	}
-	parents := map[Address]Address{} // of the present virtual functions
-	for i := range present {
-		if p := &present[i]; p.Parent != nil {
-			parents[p.Address] = *p.Parent
-		}
-	}
-	for i := range known {
-		vf := &known[i]
-		if vf.Parent == nil {
-			continue
-		}
-		// A parent that was never seen is taken to be where it was.
-		parentSeenAt := *vf.Parent
-		parent := Match{Result: Recognized, Address: *vf.Parent}
-		if j, isKnown := physical[*vf.Parent]; isKnown {
-			parentSeenAt = known[j].lastSeen().Address
-			parent = matches[j]
-		}
-		distance := vf.lastSeen().Address.routingID() - parentSeenAt.routingID()
-		matches[i] = matchVirtualFunction(vf.Address, distance, parent, parents)
-	}
-}
-
-func matchVirtualFunction(stored Address, distance int, parent Match, parents map[Address]Address) Match {
-	match := Match{Result: Absent, Address: stored}
-	for _, candidate := range parent.Candidates {
-		if address, ok := candidate.withRoutingID(candidate.routingID() + distance); ok {
-			match.Result = Ambiguous
-			match.Candidates = append(match.Candidates, address)
-		}
-	}
-	address, ok := parent.Address.withRoutingID(parent.Address.routingID() + distance)
-	if !parent.IsPresent() || !ok {
-		return match
-	}
-	match.Address = address
-	if actual, isEnabled := parents[address]; isEnabled && actual == parent.Address {
-		match.Result = parent.Result
-	}
-	return match
 }

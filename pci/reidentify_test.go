@@ -31,6 +31,8 @@ func sight(t *testing.T, text string) pci.Known {
 			"ids":       func() { k.IDs = value },
 			"drive":     func() { k.IsDrive, k.DriveSerial = true, value },
 			"serial":    func() { k.Serial = value },
+			"dsn":       func() { k.DSN = value },
+			"index":     func() { k.VFIndex = new(int(value[0] - '0')) },
 			"slot":      func() { k.Slot = value + "/00.0" },
 			"port":      func() { k.Path = "pci0000:00/0" + value + ".0/00.0" },
 			"root":      func() { k.Path = "pci0000:" + value + "/01.0/00.0" },
@@ -103,6 +105,39 @@ func TestReidentify(t *testing.T) {
 		"absent card yields its slot":  {"ff absent seen=1b slot=1; 1b slot=1", "1c slot=1", "absent ff; recognized 1c"},
 		"confirmed":                    {"1b confirmed=1c; 1c confirmed=1d", "1c; 1d", "recognized 1c; recognized 1d"},
 		"confirmed against a serial":   {"1b drive=S confirmed=1c", "1c drive=T", "absent 1b"},
+
+		"swap by DSN":                  {"1b dsn=a slot=1; 2b dsn=b slot=2", "1b dsn=b slot=1; 2b dsn=a slot=2", "recognized 2b; recognized 1b"},
+		"replacement by DSN":           {"1b dsn=a serial=x", "1b dsn=b serial=x", "replaced 1b"},
+		"DSN outranks the attribute":   {"1b dsn=a serial=x", "1b dsn=a serial=y", "recognized 1b"},
+		"DSN after an upgrade":         {"1b serial=x", "1b dsn=a", "recognized 1b"},
+		"attribute after a rollback":   {"1b dsn=a", "1b serial=x", "recognized 1b"},
+		"attribute changes its source": {"1b serial=692251001124", "1b serial=00-11-22-33-44-55-66-77", "recognized 1b"},
+
+		"new slot names": {"1b slot=1 firmware=A; 2b slot=2 firmware=B", "1c slot=8 firmware=A; 2c slot=9 firmware=B", "recognized 1c; recognized 2c"},
+		"reversed slot names": {
+			"1b slot=1 firmware=A; 2b slot=2 firmware=B", "1b slot=2 firmware=A; 2b slot=1 firmware=B", "ambiguous 1b 1b? 2b?; ambiguous 2b 1b? 2b?",
+		},
+		"raised slot names without ACPI": {
+			"1b slot=1 port=1; 2b slot=2 port=2", "1b slot=2 port=1; 2b slot=3 port=2", "ambiguous 1b 1b? 2b?; ambiguous 2b 1b? 2b?",
+		},
+		"reversed slot names with serial numbers": {
+			"1b dsn=a slot=1 port=1; 2b dsn=b slot=2 port=2", "1b dsn=a slot=2 port=1; 2b dsn=b slot=1 port=2", "recognized 1b; recognized 2b",
+		},
+		"slot names shift with their ports": {
+			"1b slot=1 port=1; 2b slot=2 port=2" + ports, "1b slot=2 port=2; 2b slot=3 port=3" + shiftedPorts, "ambiguous 1b 1b? 2b?; ambiguous 2b 1b? 2b?",
+		},
+		"replacement in a renamed slot": {"1b dsn=a slot=1 firmware=A", "1b dsn=b slot=9 firmware=A", "replaced 1b"},
+
+		"new offset with indexes": {
+			"1b:00.1 parent=1b index=0; 1b:00.2 parent=1b index=1", "1b:00.2 parent=1b index=0; 1b:00.3 parent=1b index=1",
+			"recognized 1b:00.2; recognized 1b:00.3",
+		},
+		"new offset without indexes": {
+			"1b:00.1 parent=1b; 1b:00.2 parent=1b", "1b:00.2 parent=1b; 1b:00.3 parent=1b",
+			"ambiguous 1b:00.1 1b:00.2? 1b:00.3?; ambiguous 1b:00.2 1b:00.2? 1b:00.3?",
+		},
+		"new offset, confirmed":  {"1b:00.1 parent=1b confirmed=1b:10.0", "1b:10.0 parent=1b", "recognized 1b:10.0"},
+		"more virtual functions": {"1b:00.1 parent=1b", "1b:00.1 parent=1b; 1b:00.2 parent=1b", "recognized 1b:00.1"},
 
 		"virtual function":          {"1b serial=a; 1c:00.4 parent=1b", "2b serial=a; 2c:00.4 parent=2b", "recognized 2b; recognized 2c:00.4"},
 		"disabled virtual function": {"1b serial=a; 1b:00.4 parent=1b", "2b serial=a", "recognized 2b; absent 2b:00.4"},

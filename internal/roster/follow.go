@@ -150,6 +150,7 @@ func (t *tracked) describe(sightings map[pci.Address]pci.Sighting) Function {
 	s := sightings[t.match.Address]
 	if t.old != nil && t.match.Result == pci.Recognized { // a driver or a power state can hide a serial number
 		s.DriveSerial = cmp.Or(s.DriveSerial, t.old.DriveSerial)
+		s.DSN = cmp.Or(s.DSN, t.old.DSN)
 		s.Serial = cmp.Or(s.Serial, t.old.Serial)
 	}
 	return Function{Known: pci.Known{Sighting: s}}

@@ -10,7 +10,7 @@ import (
 // attributeSize is the read limit for one attribute. sysfs returns at most one page.
 const attributeSize = 4096
 
-// headerSize is the size of the configuration header that every function implements. Reading further is unsafe: some
+// headerSize is the size of the configuration header that every function implements. Reading further blindly is unsafe: some
 // devices lock up on access to unimplemented registers.
 const headerSize = 64
 

@@ -32,7 +32,10 @@ func ExampleFS_Identify() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	if err := host.CheckSerials(devices); err != nil {
+		fmt.Println("swapped cards will go unnoticed:", err)
+	}
 	for _, s := range host.Identify(devices) {
-		fmt.Printf("%s: serial number %q, slot %q, path %q\n", s.Address, s.Serial, s.Slot, s.Path)
+		fmt.Printf("%s: serial number %q, slot %q, path %q\n", s.Address, s.DSN, s.Slot, s.Path)
 	}
 }

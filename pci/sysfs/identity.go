@@ -1,7 +1,10 @@
 package sysfs
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -16,12 +19,13 @@ const slotsDir = "bus/pci/slots"
 // Identify returns the evidence by which [pci.Reidentify] recognizes the functions of a scan, in the same order. It
 // leaves Epoch to the caller, and omits evidence that it cannot read. It wakes no device that a scan does not wake.
 //
-// The PCIe serial number needs root and a kernel that has the attribute serial_number.
+// The PCIe serial number needs CAP_SYS_ADMIN; see [FS.CheckSerials]. The tree and its copies remember it while the function
+// stays on the bus, and retry a failed reading in the next call. Only two equal readings count.
 func (f FS) Identify(devices []pci.Device) []pci.Sighting {
 	sightings := make([]pci.Sighting, len(devices))
 	for i, d := range devices {
 		identity := pci.Identity{IDs: d.VendorID + ":" + d.ProductID, IsDrive: d.Class.Excluded(), IsBridge: d.Class.IsForwardingBridge()}
-		sightings[i] = pci.Sighting{Address: d.Address, Parent: d.Parent, Identity: identity}
+		sightings[i] = pci.Sighting{Address: d.Address, Parent: d.Parent, Identity: identity, VFIndex: d.VFIndex}
 	}
 	root, err := f.open(f.root)
 	if err != nil {
@@ -29,36 +33,24 @@ func (f FS) Identify(devices []pci.Device) []pci.Sighting {
 	}
 	defer func() { _ = root.close() }()
 	positions := positionReader{root: root, slots: readSlots(root), firmwareNames: map[string]string{}}
-	serials := map[pci.Address]string{}
+	serials := f.readSerials(devices)
 	for i, d := range devices {
 		if d.Parent != nil {
 			continue
 		}
 		s := &sightings[i]
 		positions.fill(s)
-		if !s.IsBridge {
-			serials[d.Address] = f.readSerial(d.Address)
+		own := serials[d.Address]
+		first := serials[pci.Address{Domain: d.Address.Domain, Bus: d.Address.Bus, Slot: d.Address.Slot}]
+		s.Serial = cmp.Or(own.Attribute, first.Attribute) // only function 0 of a card need have one
+		if own.err == nil || errors.Is(own.err, fs.ErrNotExist) {
+			s.DSN = cmp.Or(own.DSN, first.DSN)
 		}
 		if s.IsDrive {
 			s.DriveSerial = readDriveSerial(root, d.Address)
 		}
 	}
-	for i := range sightings {
-		s := &sightings[i]
-		if s.Serial = serials[s.Address]; s.Serial == "" && s.Parent == nil { // only function 0 of a card need have one
-			s.Serial = serials[pci.Address{Domain: s.Address.Domain, Bus: s.Address.Bus, Slot: s.Address.Slot}]
-		}
-	}
 	return sightings
-}
-
-// readSerial returns the PCIe serial number, or "" for one that is not programmed or was read from a device without power.
-func (f FS) readSerial(a pci.Address) string {
-	serial, _ := f.Attribute(a, "serial_number") // most functions have none
-	if strings.Trim(serial, "0-") == "" || strings.Trim(serial, "f-") == "" {
-		return ""
-	}
-	return hwtext.Escape(serial)
 }
 
 // readDriveSerial returns the serial number that the nvme driver has cached, or "".

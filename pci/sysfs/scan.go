@@ -26,13 +26,14 @@ var ErrUnreadable = errors.New("no listed pci device can be read")
 
 // FS is a sysfs tree. It holds no open file and is safe for concurrent use.
 type FS struct {
-	root  string
-	open  func(path string) (directory, error)
-	guard *guard // nil unless the tree is isolated
+	root    string
+	open    func(path string) (directory, error)
+	guard   *guard // nil unless the tree is isolated
+	serials *serialCache
 }
 
 // New returns the sysfs tree at root, which is "/sys" or a directory with the same layout. It opens no files.
-func New(root string) FS { return FS{root: root, open: openDirectory} }
+func New(root string) FS { return FS{root: root, open: openDirectory, serials: &serialCache{}} }
 
 // Scan reads all PCI functions in ascending address order. It returns a warning for each skipped device. All devices in
 // domains above ffff are covered by a single warning.

@@ -1,9 +1,11 @@
 package recorded
 
 import (
+	"encoding/hex"
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -148,6 +150,9 @@ func (r row) add(t Tree, dirs deviceDirs) {
 	if value, ok := r.extra["serial"]; ok {
 		file("serial_number", value)
 	}
+	if value, ok := r.extra["dsn"]; ok {
+		t[dir+"/config"] = Node{Content: r.buildConfig(value)}
+	}
 	if name, ok := r.extra["slot"]; ok {
 		device, _, _ := strings.Cut(r.address, ".")
 		t["bus/pci/slots/"+name+"/address"] = Node{Content: []byte(device + "\n")}
@@ -202,4 +207,18 @@ func (r row) option(key, fallback string) string {
 		return v
 	}
 	return fallback
+}
+
+// buildConfig returns a configuration space with the function's IDs and a Device Serial Number.
+func (r row) buildConfig(dsn string) []byte {
+	config := make([]byte, 4096)
+	put := func(offset int, digits string) {
+		value, _ := hex.DecodeString(digits) // invalid digits end the value
+		slices.Reverse(value)
+		copy(config[offset:], value)
+	}
+	put(0, r.device+r.vendor)
+	put(0x100, "00010003") // version 1 of capability 3, which is the last
+	put(0x104, strings.ReplaceAll(dsn, "-", ""))
+	return config
 }

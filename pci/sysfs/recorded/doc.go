@@ -15,7 +15,8 @@
 // at all. extra are blank-separated words: totalvfs=N numvfs=N physfn=ADDRESS
 // vf=N net=NAME vgpu=TYPE nvme=CONTROLLER:NAMESPACE,... vfio=NAME iommu=GROUP
 // rev=XX name="text" subsystem=VENDOR:ID width=CURRENT/MAX speed=CURRENT/MAX
-// aer=CORRECTABLE/NONFATAL/FATAL serial=NUMBER slot=NAME. port=ADDRESS puts the
+// aer=CORRECTABLE/NONFATAL/FATAL serial=NUMBER dsn=00-11-22-33-44-55-66-77 slot=NAME.
+// port=ADDRESS puts the
 // device behind a bridge from an earlier line.
 //
 // # Recorded tree
