@@ -22,6 +22,11 @@ import (
 type censusState struct {
 	// host and digest identify the last census. digest is "" if the next report must send one.
 	host, digest string
+	// fullDigest also covers the evidence that older conductors drop.
+	fullDigest string
+	// isResent is set while a report starts again after a refusal. Its census may reach an older conductor once more, so
+	// its inspection does not insist on fullDigest.
+	isResent bool
 	// mismatches holds the conductor's last answer. While there are any, every report sends a census.
 	mismatches []hardware.Mismatch
 }
@@ -43,8 +48,9 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 		return nil
 	}
 	census := a.takeCensus(scan().present)
-	digest := census.Digest()
-	if state.host == a.hostname() && state.digest == digest && len(state.mismatches) == 0 {
+	fullDigest := census.FullDigest()
+	isSent := state.digest != "" && state.host == a.hostname() && state.fullDigest == fullDigest
+	if isSent && len(state.mismatches) == 0 {
 		return nil
 	}
 	census.TakenAt = time.Now().UTC()
@@ -66,14 +72,15 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 		return fmt.Errorf("send the identities of the PCI functions: %w", err)
 	}
 	state.host = a.hostname()
-	state.digest = digest
+	state.digest = census.Digest()
+	state.fullDigest = fullDigest
 	return nil
 }
 
 func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 	census := hardware.Census{BootID: a.readBootID()}
 	for _, s := range a.host.identify(present) {
-		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), Identity: escapeIdentity(s.Identity)}
+		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), VFIndex: s.VFIndex, Identity: escapeIdentity(s.Identity)}
 		if s.Parent == nil {
 			e.Epoch = cmp.Or(e.Epoch, census.BootID)
 		}
@@ -84,7 +91,7 @@ func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 
 // escapeIdentity makes the evidence of a custom [Inspector] reach the conductor unchanged, so that both compute one digest.
 func escapeIdentity(id pci.Identity) pci.Identity {
-	for _, text := range []*string{&id.IDs, &id.Epoch, &id.DriveSerial, &id.Serial, &id.Slot, &id.FirmwarePath, &id.Path} {
+	for _, text := range []*string{&id.IDs, &id.Epoch, &id.DriveSerial, &id.DSN, &id.Serial, &id.Slot, &id.FirmwarePath, &id.Path} {
 		*text = hwtext.Escape(*text)
 	}
 	return id

@@ -51,6 +51,9 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
 	in.BootID = a.readBootID()
 	in.Census = a.census.digest
+	if !a.census.isResent {
+		in.FullCensus = a.census.fullDigest
+	}
 	in.Definitions = a.guests.ReadDefinitions()
 	a.logNewFindings(in.Findings)
 	return &in, nil

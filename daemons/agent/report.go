@@ -40,7 +40,9 @@ func (a *Agent) reportOnce(ctx context.Context, p *period) error {
 	err := a.discoverAndReport(ctx, p)
 	if errors.Is(err, errStaleCensus) {
 		a.census.digest = ""
+		a.census.isResent = true
 		err = a.discoverAndReport(ctx, p)
+		a.census.isResent = false
 	}
 	return err
 }

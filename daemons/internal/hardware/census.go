@@ -5,8 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/cardserial"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -26,6 +28,7 @@ type Census struct {
 type Entry struct {
 	Address Address  `json:"address"`
 	Parent  *Address `json:"parent,omitempty"`
+	VFIndex *int     `json:"vf_index,omitempty"`
 	pci.Identity
 	Selection Selection `json:"selection,omitzero"`
 }
@@ -49,12 +52,25 @@ func (s Selection) isLike(other Selection) bool {
 	return s.By == other.By && (!areComparable || s.Settings == other.Settings)
 }
 
-// Digest summarizes the identities of the functions. It omits the selections, which the agent computes only for a census
-// that it sends.
+// Digest is like [Census.FullDigest], but omits the evidence that a conductor of release 2f8764b5 drops. Agents and
+// conductors of all releases must compute the same value.
 func (c *Census) Digest() string {
+	functions := slices.Clone(c.Functions)
+	for i := range functions {
+		functions[i].DSN = ""
+		functions[i].VFIndex = nil
+	}
+	return digestFunctions(functions)
+}
+
+// FullDigest summarizes the identities of the functions. It omits the selections, which the agent computes only for a
+// census that it sends.
+func (c *Census) FullDigest() string { return digestFunctions(c.Functions) }
+
+func digestFunctions(functions []Entry) string {
 	hash := sha256.New()
 	encoder := json.NewEncoder(hash)
-	for _, e := range c.Functions {
+	for _, e := range functions {
 		e.Selection = Selection{}
 		_ = encoder.Encode(e) // all fields can be encoded
 	}
@@ -65,7 +81,11 @@ func (c *Census) Digest() string {
 func (e *Entry) card() Address { return *cmp.Or(e.Parent, &e.Address) }
 
 func (e *Entry) sighting() pci.Sighting {
-	return pci.Sighting{Address: pci.Address(e.Address), Parent: (*pci.Address)(e.Parent), Identity: e.Identity}
+	return pci.Sighting{Address: pci.Address(e.Address), Parent: (*pci.Address)(e.Parent), Identity: e.Identity, VFIndex: e.VFIndex}
+}
+
+func (e *Entry) cardSerials() cardserial.Numbers {
+	return cardserial.Numbers{DSN: e.DSN, Attribute: e.Serial}
 }
 
 // CensusResult tells an agent what the conductor has concluded from its censuses.

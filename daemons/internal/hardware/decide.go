@@ -18,6 +18,7 @@ type absentFacts struct {
 	hasDevice      bool
 	hasSuccessor   bool // see follower.hasSuccessor
 	isProtected    bool // and no operator has declared it absent
+	hasProtectedVF bool // which would otherwise pass to the next card at the address
 	isLostCard     bool
 	isDisabledVF   bool // its card is registered, and its address is vacant
 }
@@ -28,7 +29,9 @@ func decideAbsent(f absentFacts) fate {
 		return keep
 	case f.hasDevice && f.hasSuccessor:
 		return handOver
-	case f.hasDevice, f.isProtected, f.isLostCard, f.isDisabledVF:
+	case f.hasDevice, f.isProtected, f.hasProtectedVF, f.isDisabledVF:
+		return keep
+	case f.isLostCard && !f.hasSuccessor: // a successor needs the address for its own registration
 		return keep
 	}
 	return forget
@@ -47,20 +50,20 @@ const (
 
 // withholdingFacts describes a function that was not found and stays registered.
 type withholdingFacts struct {
-	awaitsOperator bool // as in absentFacts
-	isKnownDrive   bool // as in absentFacts
-	isAmbiguous    bool
-	isProtected    bool
-	isVF           bool
-	hasDevice      bool
-	isAddressTaken bool // another function is where this one was last seen
+	awaitsOperator    bool // as in absentFacts
+	isKnownDrive      bool // as in absentFacts
+	isAmbiguous       bool
+	isProtected       bool
+	isOnAmbiguousCard bool // it is a virtual function
+	hasDevice         bool
+	isAddressTaken    bool // another function is where this one was last seen
 }
 
 func decideWithholding(f withholdingFacts) withholding {
 	needsIdentification := f.isAmbiguous && f.isProtected
 	isIrreplaceable := f.isProtected || f.isKnownDrive
 	switch {
-	case needsIdentification && f.isVF:
+	case needsIdentification && f.isOnAmbiguousCard:
 		return withholdWithCard
 	case needsIdentification:
 		return withholdUnidentified

@@ -16,6 +16,8 @@ func TestDecideAbsent(t *testing.T) {
 		"drive with a successor":          {absentFacts{hasDevice: true, hasSuccessor: true, isKnownDrive: true}, keep},
 		"unidentified, with a successor":  {absentFacts{hasDevice: true, hasSuccessor: true, awaitsOperator: true}, keep},
 		"card of a held virtual function": {absentFacts{isProtected: true}, keep},
+		"declared absent, with a held VF": {absentFacts{hasProtectedVF: true}, keep},
+		"lost card with a successor":      {absentFacts{isLostCard: true, hasSuccessor: true}, forget},
 		"lost card":                       {absentFacts{isLostCard: true}, keep},
 		"disabled virtual function":       {absentFacts{isDisabledVF: true}, keep},
 	} {
@@ -33,7 +35,7 @@ func TestDecideWithholding(t *testing.T) {
 		want  withholding
 	}{
 		"ambiguous held card":             {facts{isAmbiguous: true, awaitsOperator: true, isProtected: true}, withholdUnidentified},
-		"ambiguous held virtual function": {facts{isAmbiguous: true, awaitsOperator: true, isProtected: true, isVF: true}, withholdWithCard},
+		"ambiguous held virtual function": {facts{isAmbiguous: true, awaitsOperator: true, isProtected: true, isOnAmbiguousCard: true}, withholdWithCard},
 		"free card beside a held one":     {facts{isAmbiguous: true, awaitsOperator: true}, withholdCandidates},
 		"free card among free ones":       {facts{isAmbiguous: true, hasDevice: true}, withholdNothing},
 		"held card, address vacant":       {facts{hasDevice: true, isProtected: true}, withholdNothing},

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -46,7 +45,8 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 func (f *follower) buildRegister(r Register) Register {
 	c := f.census
 	next := r
-	next.Digest = c.Digest()
+	next.Digest = f.digest
+	next.FullDigest = f.fullDigest
 	next.BootID = c.BootID
 	next.Functions = f.listRegistrations()
 	next.IsOutdated = f.isOutdated && f.needsOperator
@@ -56,12 +56,15 @@ func (f *follower) buildRegister(r Register) Register {
 		changedAt = c.BootedAt
 	}
 	isUnidentified := f.record.ListUnidentified() != nil
-	if next.Digest != r.Digest && !isUnidentified {
+	// Only the serial numbers show a hot swap. Those that have merely become readable show an earlier change.
+	isHotSwap := r.FullDigest != "" && r.FullDigest != next.FullDigest && len(f.moves) > 0 && !f.isOutdated
+	hasBusChanged := next.Digest != r.Digest || isHotSwap
+	if hasBusChanged && !isUnidentified {
 		next.ChangedAt = changedAt
 	}
 	if len(f.moves) > 0 {
 		wereUnidentified := isUnidentified && f.record.FindMismatch(slices.Collect(maps.Keys(f.moves))...) != nil
-		if wereUnidentified || next.Digest == r.Digest { // the functions moved earlier, and are found only now
+		if wereUnidentified || !hasBusChanged { // the functions moved earlier, and are found only now
 			changedAt = next.ChangedAt
 		}
 		history := append(slices.Clone(r.Renumberings), Renumbering{At: changedAt, Moves: f.moves})
@@ -72,10 +75,11 @@ func (f *follower) buildRegister(r Register) Register {
 
 // follower is one call of [Register.Follow].
 type follower struct {
-	census  Census
-	record  Record
-	present map[Address]*Entry
-	devices map[Address]*reconcile.Device // by the addresses of their control paths and attach handles
+	census             Census
+	digest, fullDigest string // of the census
+	record             Record
+	present            map[Address]*Entry
+	devices            map[Address]*reconcile.Device // by the addresses of their control paths and attach handles
 
 	functions []*tracked // by ascending address
 	// needsOperator means that a protected function is ambiguous. Otherwise all candidates are interchangeable.
@@ -94,7 +98,8 @@ type follower struct {
 
 func newFollower(r Register, c Census, stored []reconcile.Device, record Record) *follower {
 	f := &follower{
-		census: c, record: record, present: map[Address]*Entry{}, devices: map[Address]*reconcile.Device{},
+		census: c, digest: c.Digest(), fullDigest: c.FullDigest(), record: record,
+		present: map[Address]*Entry{}, devices: map[Address]*reconcile.Device{},
 		next: map[Address]*Registration{}, moves: Moves{}, mismatches: map[Address]Mismatch{},
 	}
 	for i := range c.Functions {
@@ -122,11 +127,7 @@ func (f *follower) keepPresent() {
 		if t.found == nil {
 			continue
 		}
-		r := &Registration{Entry: *t.found, Former: t.old.Former}
-		if t.match.Result != pci.Replaced { // a driver or a power state can hide a serial number
-			r.DriveSerial = cmp.Or(r.DriveSerial, t.old.DriveSerial)
-			r.Serial = cmp.Or(r.Serial, t.old.Serial)
-		}
+		r := t.renewRegistration()
 		f.register(t, r)
 		f.followFirstCleanup(t, r)
 		if r.Former != nil && r.Former.Selection.isLike(r.Selection) {
@@ -141,6 +142,7 @@ func (f *follower) keepPresent() {
 // register adds r, which continues t, and records the move.
 func (f *follower) register(t *tracked, r *Registration) {
 	old := &t.old
+	t.isKept = true
 	f.next[r.Address] = r
 	if r.Address == old.Address {
 		return
@@ -153,7 +155,10 @@ func (f *follower) register(t *tracked, r *Registration) {
 
 // addMismatch keeps one mismatch for each address, and prefers the one that says what has become of a stored device.
 func (f *follower) addMismatch(m Mismatch) {
-	if former, exists := f.mismatches[m.Address]; !exists || former.Kind == Candidate {
+	former, exists := f.mismatches[m.Address]
+	isBetter := m.Kind != Candidate || m.Detail > former.Detail // the choice must not depend on the order of the calls
+	isReplaceable := former.Kind == Candidate && isBetter
+	if !exists || isReplaceable {
 		f.mismatches[m.Address] = m
 	}
 }
@@ -169,6 +174,7 @@ func (f *follower) parkUnregistered() {
 		}
 		r := Registration{Entry: Entry{Address: to}, WasAbsent: true}
 		t := &tracked{old: r, device: f.devices[to], isProtected: isInUseOrDisabled(f.devices[to])}
+		t.card = t
 		f.park(&r)
 		f.register(t, &r)
 		f.superseded = append(f.superseded, r.Address)
@@ -181,13 +187,22 @@ func (f *follower) parkUnregistered() {
 func (f *follower) addNewFunctions() {
 	isCandidate := map[Address]bool{}
 	for _, t := range f.functions {
+		if t.isOnAmbiguousCard() {
+			continue
+		}
 		for _, a := range t.match.Candidates {
 			isCandidate[Address(a)] = f.needsOperator
 		}
 	}
 	for _, e := range f.census.Functions {
-		if f.next[e.Address] == nil && !isCandidate[e.card()] {
+		card := f.next[e.card()]
+		hasDisplacedCard := e.Parent != nil && card != nil && card.WasAbsent && f.present[*e.Parent] != nil
+		switch {
+		case f.next[e.Address] != nil, isCandidate[e.Address], isCandidate[e.card()]:
+		case !hasDisplacedCard:
 			f.next[e.Address] = &Registration{Entry: e}
+		case e.Selection.By != "": // its own card is unregistered, so a server that got it could not be followed
+			f.addMismatch(newFunctionOfOccupant(e.Address, card))
 		}
 	}
 }

@@ -10,10 +10,17 @@ import (
 
 // keepAbsent registers the functions that were not found and still matter. Parents come before their virtual functions.
 func (f *follower) keepAbsent() {
+	var cards, vfs []*tracked
 	for _, t := range f.functions {
-		if t.found != nil {
-			continue
+		switch {
+		case t.found != nil:
+		case t.isVF():
+			vfs = append(vfs, t)
+		default:
+			cards = append(cards, t)
 		}
+	}
+	for _, t := range slices.Concat(cards, vfs) {
 		switch decideAbsent(f.describeAbsent(t)) {
 		case keep:
 			f.registerAbsent(t)
@@ -27,15 +34,15 @@ func (f *follower) keepAbsent() {
 func (f *follower) describeAbsent(t *tracked) absentFacts {
 	expected := Address(t.match.Address)
 	isVacant := f.present[expected] == nil && f.next[expected] == nil
-	isCardRegistered := f.next[f.moves.Apply(t.old.card())] != nil
 	return absentFacts{
 		awaitsOperator: f.awaitsOperator(t),
 		isKnownDrive:   t.isKnownDrive(),
 		hasDevice:      t.device != nil,
 		hasSuccessor:   f.hasSuccessor(t),
 		isProtected:    t.isProtected && !t.old.isConfirmedAbsent(),
+		hasProtectedVF: t.hasProtectedVF,
 		isLostCard:     !t.isVF() && f.record.isLost(t.old.Address),
-		isDisabledVF:   t.isVF() && isCardRegistered && isVacant,
+		isDisabledVF:   t.isVF() && t.card.isKept && isVacant,
 	}
 }
 
@@ -47,6 +54,10 @@ func (f *follower) registerAbsent(t *tracked) {
 	r.Confirmation = nil
 	r.WasShifted = t.match.IsShifted && f.needsOperator
 	r.WasAbsent = t.old.WasAbsent || !f.awaitsOperator(t)
+	isCardForgotten := t.card != t && !t.card.isKept
+	if isCardForgotten && !t.isProtected { // the next card at that address must not inherit the function
+		r.Parent = nil
+	}
 	if r.Parent != nil {
 		r.Parent = new(f.moves.Apply(*r.Parent))
 	}
@@ -56,7 +67,12 @@ func (f *follower) registerAbsent(t *tracked) {
 	}
 	occupant := f.next[r.Address]
 	isOccupantRejected := t.old.isConfirmedAbsent() && f.present[r.Address] != nil
-	if occupant != nil || isOccupantRejected {
+	isAddressTaken := occupant != nil || isOccupantRejected
+	switch {
+	case isAddressTaken && t.old.SeenAt != nil: // a virtual function stays parked
+		r.SeenAt = new(r.Address)
+		r.Address = t.old.Address
+	case isAddressTaken:
 		f.park(&r)
 	}
 	if r.IsAssumed && occupant != nil && occupant.IDs == r.IDs {
@@ -85,7 +101,7 @@ func (f *follower) hasSuccessor(t *tracked) bool {
 		return r.Slot == newcomer.Slot
 	}
 	// Without slots, the newcomer may have moved here. The card keeps its status if it can be recognized when it returns.
-	return newcomer.Selection.isLike(r.Selection) && r.Serial == ""
+	return newcomer.Selection.isLike(r.Selection) && cmp.Or(r.DSN, r.Serial) == ""
 }
 
 // park gives an absent function an address that no function has.
@@ -103,13 +119,13 @@ func (f *follower) park(r *Registration) {
 // withholdAbsent adds the mismatches of a function that was not found. r continues t.
 func (f *follower) withholdAbsent(t *tracked, r *Registration) {
 	facts := withholdingFacts{
-		awaitsOperator: f.awaitsOperator(t),
-		isKnownDrive:   t.isKnownDrive(),
-		isAmbiguous:    t.isAmbiguous(),
-		isProtected:    t.isProtected,
-		isVF:           t.isVF(),
-		hasDevice:      t.device != nil,
-		isAddressTaken: r.SeenAt != nil || f.present[r.Address] != nil,
+		awaitsOperator:    f.awaitsOperator(t),
+		isKnownDrive:      t.isKnownDrive(),
+		isAmbiguous:       t.isAmbiguous(),
+		isProtected:       t.isProtected,
+		isOnAmbiguousCard: t.isOnAmbiguousCard(),
+		hasDevice:         t.device != nil,
+		isAddressTaken:    r.SeenAt != nil || f.present[r.Address] != nil,
 	}
 	switch decideWithholding(facts) {
 	case withholdWithCard:

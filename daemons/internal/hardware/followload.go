@@ -47,7 +47,7 @@ func (f *follower) track(registrations map[Address]Registration) []*tracked {
 // loadRegistrations completes the register with what the stored devices and an earlier release's record show.
 func (f *follower) loadRegistrations(r Register) map[Address]Registration {
 	byAddress := map[Address]Registration{}
-	isBusUnchanged := r.Digest == f.census.Digest()
+	isBusUnchanged := r.Digest == f.digest && cmp.Or(r.FullDigest, f.fullDigest) == f.fullDigest
 	for _, registered := range r.Functions {
 		if !isBusUnchanged {
 			registered.Confirmation = nil

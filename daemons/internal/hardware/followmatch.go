@@ -9,13 +9,32 @@ import (
 
 // matchFunctions finds the registered functions in the census.
 func (f *follower) matchFunctions() {
+	f.confirmCardsOfVFs()
 	f.reidentify(nil)
 	f.findProtected()
+	if slices.ContainsFunc(f.functions, (*tracked).mayHaveMovedUnseen) {
+		f.isOutdated = true
+	}
 	if f.isOutdated {
 		f.doubtMoves()
 	}
 	if !f.needsOperator {
 		f.pairInterchangeable()
+	}
+}
+
+// confirmCardsOfVFs extends the identification of a virtual function to its absent card, which may have no device that an
+// operator could name.
+func (f *follower) confirmCardsOfVFs() {
+	for _, t := range f.functions {
+		card := &t.card.old
+		isIdentified := t.old.Confirmation != nil && !t.old.isConfirmedAbsent()
+		if !isIdentified || !card.WasAbsent || card.Confirmation != nil {
+			continue
+		}
+		if e := f.present[*t.old.Confirmation.Address]; e != nil && e.Parent != nil {
+			card.Confirmation = &Confirmation{Address: e.Parent}
+		}
 	}
 }
 
@@ -26,6 +45,7 @@ func (f *follower) reidentify(pinned map[*tracked]pci.Address) {
 		known[i] = t.old.known()
 		if t.old.isConfirmedAbsent() {
 			known[i].IDs = "absent" // matches no function
+			known[i].Parent = nil
 		}
 		if a, isPinned := pinned[t]; isPinned {
 			known[i].ConfirmedAt = &a

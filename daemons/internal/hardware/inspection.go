@@ -9,6 +9,8 @@ type Inspection struct {
 	BootID string `json:"boot_id,omitempty"` // empty if unknown
 	// Census is the digest of the [Census] from which the agent has taken its stored addresses, or "".
 	Census string `json:"census,omitempty"`
+	// FullCensus is [Census.FullDigest] of that census, or "" if the conductor need not have all its evidence.
+	FullCensus string `json:"full_census,omitempty"`
 	// Functions lists the whole bus, because a card is lost only if it is absent, not if it is no longer selected.
 	Functions []Function `json:"functions"`
 	Findings  []Finding  `json:"findings,omitempty"`

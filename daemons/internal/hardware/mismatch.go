@@ -83,8 +83,8 @@ func (e *Entry) describe() string {
 	switch {
 	case e.DriveSerial != "":
 		return "drive " + e.DriveSerial
-	case e.Serial != "":
-		return fmt.Sprintf("card %s with serial number %s", e.IDs, e.Serial)
+	case e.DSN != "", e.Serial != "":
+		return fmt.Sprintf("card %s with serial number %s", e.IDs, cmp.Or(e.DSN, e.Serial))
 	case slot != "":
 		return fmt.Sprintf("card %s of slot %s", e.IDs, slot)
 	}
@@ -99,10 +99,17 @@ func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 	}
 	m.Detail = fmt.Sprintf("%s is absent, and %s is at its address", r.describe(), occupant.describe())
 	mayBeSameDrive := occupant.IsDrive && occupant.DriveSerial == "" && occupant.IDs != r.IDs
-	if !r.IsDrive || mayBeSameDrive { // new firmware can change a device's IDs
+	mayBeSame := !r.IsDrive || mayBeSameDrive // new firmware can change a device's IDs
+	isSameKind := (r.Parent == nil) == (occupant.Parent == nil)
+	if mayBeSame && isSameKind {
 		m.Candidates = []Address{r.Address}
 	}
 	return m
+}
+
+func newFunctionOfOccupant(a Address, displaced *Registration) Mismatch {
+	detail := fmt.Sprintf("%s is absent, and this function's card is at its address, %s", displaced.describe(), displaced.Address)
+	return Mismatch{Address: a, Kind: Displaced, Detail: detail}
 }
 
 func newUnidentified(r *Registration, match pci.Match, isOutdated bool) Mismatch {
@@ -112,11 +119,11 @@ func newUnidentified(r *Registration, match pci.Match, isOutdated bool) Mismatch
 		candidates[i] = Address(a)
 		texts[i] = a.String()
 	}
-	detail := fmt.Sprintf("the PCI addresses have changed, and no serial number or slot shows whether %s is now at %s",
+	detail := fmt.Sprintf("the PCI addresses or slot names have changed, and no serial number or slot shows whether %s is now at %s",
 		r.describe(), strings.Join(texts, " or "))
 	if isOutdated {
-		detail = fmt.Sprintf("the PCI addresses changed under an earlier release, so the device stored for %s may now be %s",
-			r.describe(), strings.Join(texts, " or "))
+		detail = fmt.Sprintf("the PCI addresses changed under an earlier release or while serial numbers were unreadable, "+
+			"so the device stored for %s may now be %s", r.describe(), strings.Join(texts, " or "))
 	}
 	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
 }

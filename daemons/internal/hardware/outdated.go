@@ -8,11 +8,12 @@ import (
 )
 
 // An earlier release binds servers by address and does not update the register. If the buses are renumbered meanwhile,
-// nothing shows whether a server was bound before or after that, and so which of two cards is its own.
+// nothing shows whether a server was bound before or after that, and so which of two cards is its own. The same holds
+// for cards that swap places while their serial numbers cannot be read.
 
 // hasMissedBoot reports whether the host was used after a boot of which no census was stored.
 func (f *follower) hasMissedBoot(r Register) bool {
-	if r.Digest == "" || r.Digest == f.census.Digest() {
+	if r.Digest == "" || r.Digest == f.digest {
 		return false
 	}
 	for _, boot := range f.record.listBoots(r.BootID) {

@@ -16,9 +16,10 @@ const maxRenumberings = 16
 // Register is what the conductor remembers of the identities of a host's functions. The zero value is that of a host that
 // has sent no [Census].
 type Register struct {
-	// Digest and BootID are those of the last census.
-	Digest string `json:"digest"`
-	BootID string `json:"boot_id,omitempty"`
+	// Digest, FullDigest and BootID are those of the last census. Release 2f8764b5 drops FullDigest.
+	Digest     string `json:"digest"`
+	FullDigest string `json:"full_digest,omitempty"`
+	BootID     string `json:"boot_id,omitempty"`
 	// InspectedBoots lists the other boot IDs that the host's hardware record had at that time.
 	InspectedBoots []string `json:"inspected_boots,omitempty"`
 	// IsOutdated is set while an operator must identify functions that moved during a boot without a census.
@@ -45,6 +46,8 @@ type Registration struct {
 	// IsAssumed means that the entry was taken from the function at Address, because an earlier release has stored the device
 	// for that function. It lasts while the function is unidentified or absent.
 	IsAssumed bool `json:"assumed,omitempty"`
+	// IsUnverified means that the card has shown no serial number since a boot or an absence, so DSN may be another card's.
+	IsUnverified bool `json:"unverified,omitempty"`
 	// FirstCleanup is set from the replacement of the card until the function is cleaned, or confirmed by an operator.
 	FirstCleanup FirstCleanup `json:"first_cleanup,omitempty"`
 	// Former is set from a move until the rules select the function as they did before.
@@ -144,7 +147,7 @@ func (r *Register) Confirm(found map[Address]*Address, status Status) error {
 	return nil
 }
 
-// ListUnidentified returns the registered addresses of the physical functions that an operator must identify.
+// ListUnidentified returns the registered addresses of the functions that an operator must identify.
 func (s Status) ListUnidentified() (addresses []Address) {
 	for _, m := range s.Mismatches {
 		if m.Kind == Unidentified {

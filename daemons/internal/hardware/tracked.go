@@ -1,6 +1,8 @@
 package hardware
 
 import (
+	"cmp"
+
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -14,13 +16,18 @@ type tracked struct {
 	match pci.Match
 	found *Entry // the function or its replacement; nil unless match.IsPresent()
 
-	isProtected bool // see the package comment
-	isInUse     bool // the function or one of its virtual functions is held or awaits cleanup; implies isProtected
+	isProtected    bool // see the package comment
+	isInUse        bool // the function or one of its virtual functions is held or awaits cleanup; implies isProtected
+	hasProtectedVF bool
+
+	isKept bool // the next register has the function
 }
 
 func (t *tracked) isVF() bool { return t.old.Parent != nil }
 
 func (t *tracked) isAmbiguous() bool { return t.match.Result == pci.Ambiguous }
+
+func (t *tracked) isOnAmbiguousCard() bool { return t.card != t && t.card.isAmbiguous() }
 
 func (t *tracked) isKnownDrive() bool { return driveSerialOf(t.device) != "" }
 
@@ -34,14 +41,45 @@ func (t *tracked) isReplacedCard() bool {
 	if t.found == nil || t.isVF() {
 		return false
 	}
-	hasOtherSerial := t.old.Serial != "" && t.found.Serial != "" && t.old.Serial != t.found.Serial
-	return t.match.Result == pci.Replaced || hasOtherSerial
+	return t.match.Result == pci.Replaced || t.old.cardSerials().Contradicts(t.found.cardSerials())
+}
+
+// renewRegistration returns the registration of a function that was found. It keeps the serial numbers that a driver, a
+// power state or an older agent hides.
+func (t *tracked) renewRegistration() *Registration {
+	r := &Registration{Entry: *t.found, Former: t.old.Former}
+	r.VFIndex = cmp.Or(r.VFIndex, t.old.VFIndex)
+	if t.isReplacedCard() {
+		return r
+	}
+	showsNoSerial := cmp.Or(r.DriveSerial, r.DSN, r.Serial) == ""
+	isSameBoot := r.Epoch != "" && r.Epoch == t.old.Epoch
+	mayHaveLeft := t.old.IsUnverified || t.old.WasAbsent || !isSameBoot
+	r.IsUnverified = t.old.DSN != "" && showsNoSerial && mayHaveLeft
+	r.DriveSerial = cmp.Or(r.DriveSerial, t.old.DriveSerial)
+	r.DSN = cmp.Or(r.DSN, t.old.DSN)
+	r.Serial = cmp.Or(r.Serial, t.old.Serial)
+	return r
+}
+
+// mayHaveMovedUnseen reports whether a card turns up at another port after a time in which its serial number was
+// unreadable. Servers may have used the card at its former port meanwhile.
+func (t *tracked) mayHaveMovedUnseen() bool {
+	if !t.old.IsUnverified || t.found == nil || t.found.DSN == "" {
+		return false
+	}
+	isSamePath := t.old.Path != "" && t.old.Path == t.found.Path
+	isSameSlot := t.old.Slot != "" && t.old.Slot == t.found.Slot
+	return t.found.Address != t.old.Address && !isSamePath && !isSameSlot
 }
 
 // protect marks a function and its card as protected.
 func (t *tracked) protect() {
 	t.isProtected = true
 	t.card.isProtected = true
+	if t.card != t && t.device != nil {
+		t.card.hasProtectedVF = true
+	}
 	if t.device != nil && t.device.Held() {
 		t.isInUse = true
 		t.card.isInUse = true

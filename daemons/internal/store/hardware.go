@@ -102,7 +102,7 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 		if former, err = t.lockHardware(ctx, host); err != nil {
 			return err
 		}
-		if err := t.checkCensus(ctx, host, in.Census, former.Status); err != nil {
+		if err := t.checkCensus(ctx, host, &in, former.Status); err != nil {
 			return err
 		}
 		inventory, err := t.readInventory(ctx, host)

@@ -98,12 +98,13 @@ func (s *Store) logCensus(ctx context.Context, host string, former hardware.Reco
 
 // checkCensus refuses an inspection whose census is not the stored one, as after a restore, or whose mismatches are lost.
 // The agent then sends the census again before it reports.
-func (t *tx) checkCensus(ctx context.Context, host, digest string, status hardware.Status) error {
-	if digest == "" {
+func (t *tx) checkCensus(ctx context.Context, host string, in *hardware.Inspection, status hardware.Status) error {
+	if in.Census == "" {
 		return nil
 	}
 	register, err := t.readRegister(ctx, host)
-	needsCensus := register.Digest != digest || status.Damage == hardware.NeedsCensus
+	lacksEvidence := in.FullCensus != "" && register.FullDigest != in.FullCensus // as after a census to an older conductor
+	needsCensus := register.Digest != in.Census || lacksEvidence || status.Damage == hardware.NeedsCensus
 	if err == nil && needsCensus {
 		return &cyborg.StaleHandleError{UUID: "of host " + host, Field: hardware.FactCensus}
 	}
