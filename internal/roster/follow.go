@@ -27,6 +27,7 @@ type Missing struct {
 // tracked is one function during a call of [Roster.Follow].
 type tracked struct {
 	old    *Function // nil for a new function
+	model  string    // the IDs under which old was compared
 	match  pci.Match
 	isHeld bool // the function or one of its virtual functions is held
 	parent *tracked
@@ -45,10 +46,15 @@ func (r Roster) Follow(present []pci.Sighting, isHeld map[pci.Address]bool) Outc
 		sightings[s.Address] = s
 	}
 	functions := r.track(present, sightings, isHeld)
-	// The doubt about a held function can rest on a free one that has vanished, so all ambiguous ones stay.
-	isInDoubt := slices.ContainsFunc(functions, func(t *tracked) bool { return t.isHeld && t.isAmbiguous() })
+	// The doubt about a held function can rest on a free one that has vanished, so that one stays too.
+	isInDoubt := map[string]bool{} // by model
+	for _, t := range functions {
+		if t.isHeld && t.isAmbiguous() {
+			isInDoubt[t.model] = true
+		}
+	}
 	functions = slices.DeleteFunc(functions, func(t *tracked) bool {
-		isEvidence := isInDoubt && t.isAmbiguous()
+		isEvidence := isInDoubt[t.model] && t.isAmbiguous()
 		return !t.match.IsPresent() && !t.isHeld && !isEvidence
 	})
 	functions = append(functions, listNewcomers(functions, present)...)
@@ -87,7 +93,7 @@ func (r Roster) track(present []pci.Sighting, sightings map[pci.Address]pci.Sigh
 		if match.IsPresent() && isOtherModel(old.Identity, sightings[match.Address].Identity) {
 			match = pci.Match{Result: pci.Ambiguous, Address: old.Address, Candidates: []pci.Address{match.Address}}
 		}
-		functions[i] = &tracked{old: old, match: match, isHeld: isHeld[old.Address]}
+		functions[i] = &tracked{old: old, model: known[i].IDs, match: match, isHeld: isHeld[old.Address]}
 		byAddress[old.Address] = functions[i]
 	}
 	for _, t := range functions {

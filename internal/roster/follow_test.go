@@ -109,13 +109,13 @@ func TestDriveOfAnotherModelIsNotTakenForTheHeldOne(t *testing.T) {
 	}
 }
 
-func TestVirtualFunctionFollowsItsParentWhileDisabled(t *testing.T) {
+func TestVirtualFunctionFollowsItsParentAndIndexAfterBeingDisabled(t *testing.T) {
 	t.Parallel()
 	sightCard := func(bus uint8) []pci.Sighting {
 		parent := pci.Address{Bus: bus}
 		return []pci.Sighting{
 			{Address: parent, Identity: pci.Identity{IDs: "8086:1572", Slot: "1/00.0"}},
-			{Address: pci.Address{Bus: bus, Slot: 2}, Parent: &parent, Identity: pci.Identity{IDs: "8086:154c"}},
+			{Address: pci.Address{Bus: bus, Slot: bus + 1}, Parent: &parent, VFIndex: new(0), Identity: pci.Identity{IDs: "8086:154c"}},
 		}
 	}
 	c := caller{held: []pci.Address{{Bus: 1, Slot: 2}}}
@@ -124,7 +124,7 @@ func TestVirtualFunctionFollowsItsParentWhileDisabled(t *testing.T) {
 	if missing := c.follow(t, sightCard(2)).Missing; missing != nil {
 		t.Errorf("got %v, want nothing to be missing", missing)
 	}
-	if want := (pci.Address{Bus: 2, Slot: 2}); c.held[0] != want {
+	if want := (pci.Address{Bus: 2, Slot: 3}); c.held[0] != want {
 		t.Errorf("the function is at %s, want %s", c.held[0], want)
 	}
 }

@@ -46,6 +46,7 @@ type storedFunction struct {
 	Address storedAddress  `json:"address"`
 	Parent  *storedAddress `json:"parent,omitempty"`
 	SeenAt  *storedAddress `json:"seen_at,omitempty"`
+	VFIndex *int           `json:"vf_index,omitempty"`
 	pci.Identity
 	WasAbsent  bool `json:"absent,omitempty"`
 	WasShifted bool `json:"shifted,omitempty"`
@@ -56,7 +57,7 @@ type storedFunction struct {
 func (f Function) MarshalJSON() ([]byte, error) {
 	return json.Marshal(storedFunction{
 		Address: storedAddress(f.Address), Parent: (*storedAddress)(f.Parent), SeenAt: (*storedAddress)(f.SeenAt),
-		Identity: f.Identity, WasAbsent: f.WasAbsent, WasShifted: f.WasShifted, IsAssumed: f.IsAssumed,
+		VFIndex: f.VFIndex, Identity: f.Identity, WasAbsent: f.WasAbsent, WasShifted: f.WasShifted, IsAssumed: f.IsAssumed,
 	})
 }
 
@@ -66,7 +67,7 @@ func (f *Function) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &s); err != nil {
 		return err
 	}
-	sighting := pci.Sighting{Address: pci.Address(s.Address), Parent: (*pci.Address)(s.Parent), Identity: s.Identity}
+	sighting := pci.Sighting{Address: pci.Address(s.Address), Parent: (*pci.Address)(s.Parent), Identity: s.Identity, VFIndex: s.VFIndex}
 	f.Known = pci.Known{Sighting: sighting, SeenAt: (*pci.Address)(s.SeenAt), WasAbsent: s.WasAbsent, WasShifted: s.WasShifted}
 	f.IsAssumed = s.IsAssumed
 	return nil
@@ -87,7 +88,7 @@ func Sight(devices []pci.Device) []pci.Sighting {
 	sightings := make([]pci.Sighting, len(devices))
 	for i, d := range devices {
 		identity := pci.Identity{IDs: d.VendorID + ":" + d.ProductID, IsDrive: d.Class.Excluded(), IsBridge: d.Class.IsForwardingBridge()}
-		sightings[i] = pci.Sighting{Address: d.Address, Parent: d.Parent, Identity: identity}
+		sightings[i] = pci.Sighting{Address: d.Address, Parent: d.Parent, Identity: identity, VFIndex: d.VFIndex}
 	}
 	return sightings
 }

@@ -21,9 +21,6 @@ type Pool struct {
 	wake    chan struct{}
 	closed  <-chan struct{}
 	close   func()
-
-	// settledBus is the last scan, if all held drives were found in it. turn guards it.
-	settledBus []pci.Sighting
 }
 
 // Open scans the host, resumes interrupted erases, and keeps polling until [Pool.Close]. ctx limits only the first scan.

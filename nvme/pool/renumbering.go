@@ -2,7 +2,6 @@ package pool
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/go-cyborg/cyborg/internal/roster"
@@ -25,15 +24,11 @@ func (p *Pool) followDrives() error {
 		return &ScanError{err}
 	}
 	devices := slices.DeleteFunc(slices.Clone(found), func(d pci.Device) bool { return !d.Class.Excluded() && !d.Class.IsForwardingBridge() })
-	scanned := m.addSerials(roster.Sight(devices), devices)
-	if reflect.DeepEqual(scanned, p.settledBus) {
-		return nil
-	}
-	p.settledBus = nil
-	present := scanned
+	sight := roster.Sight
 	if reader, ok := m.cfg.Scanner.(identifier); ok {
-		present = m.addSerials(reader.Identify(devices), devices)
+		sight = reader.Identify
 	}
+	present := m.addSerials(sight(devices), devices)
 	outcome, err := p.ledger.follow(present)
 	if err != nil {
 		return fmt.Errorf("save the addresses of the nvme drives: %w", err)
@@ -46,9 +41,6 @@ func (p *Pool) followDrives() error {
 	snapshot := p.ledger.snapshot()
 	m.setSnapshot(snapshot)
 	m.setDoubts(describeDoubts(outcome.Missing, snapshot.Entries, present))
-	if len(outcome.Missing) == 0 {
-		p.settledBus = scanned
-	}
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/internal/roster"
 	"github.com/go-cyborg/cyborg/internal/statedir"
-	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // ErrInUse means that a process, such as a guest, has a group open. Try again after the process has exited.
@@ -49,11 +49,13 @@ type Binder struct {
 	statePath   string
 	runsCleanup bool
 
-	mu         sync.Mutex
-	lock       io.Closer // nil after Close
-	state      state
-	missing    []roster.Missing // the owned functions that the last scan did not find
-	settledBus []pci.Sighting   // the last scan, if it found all owned functions
+	mu      sync.Mutex
+	lock    io.Closer // nil after Close
+	state   state
+	missing []roster.Missing // the owned functions that the last scan did not find
+
+	tree             sysfs.FS // remembers the serial numbers
+	checkSerialsOnce sync.Once
 }
 
 // Open locks the state directory and restores the groups whose Bind or Restore was interrupted. If a group cannot be
@@ -72,6 +74,7 @@ func Open(cfg Config) (*Binder, error) {
 	}
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	b := &Binder{host: newHost(root, cfg.Kernel, log), bootID: strings.TrimSpace(string(bootID)), statePath: filepath.Join(cfg.Dir, stateFile)}
+	b.tree = sysfs.New(b.host.sysfs)
 	b.runsCleanup = cfg.RunsCleanup
 	if b.lock, err = statedir.Lock(cfg.Dir); err != nil {
 		return nil, err

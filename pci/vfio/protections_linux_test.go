@@ -23,6 +23,8 @@ func describeGPU(address, evidence string) string {
 	return fmt.Sprintf("%s  10de  2204  0300  nouveau  0  iommu=%s %s\n", address, address[5:7], evidence)
 }
 
+func describeDSN(n int) string { return fmt.Sprintf("dsn=00-11-22-33-44-55-66-%02x", n) }
+
 func selectAddress(address string) string { return `{"address": "` + address + `"}` }
 
 // boot restarts the host with other devices.
@@ -106,10 +108,10 @@ func TestCleanupRuleGetsNoNewOwnerUnlessTheCallerRunsIt(t *testing.T) {
 
 func TestOwnersFollowRenumberedCards(t *testing.T) {
 	t.Parallel()
-	r := newPairRig(t, "serial=01", "serial=02")
+	r := newPairRig(t, describeDSN(1), describeDSN(2))
 	r.must(r.bind("a", selectAddress(gpu)))
 	r.must(r.bind("b", selectAddress(secondGPU)))
-	r.boot("second", describeGPU(gpu, "serial=03")+describeGPU(secondGPU, "serial=01")+describeGPU(thirdGPU, "serial=02"))
+	r.boot("second", describeGPU(gpu, describeDSN(3))+describeGPU(secondGPU, describeDSN(1))+describeGPU(thirdGPU, describeDSN(2)))
 	if want := map[string]string{secondGPU: "a", thirdGPU: "b"}; !maps.Equal(r.Owners(), want) {
 		t.Fatalf("got the owners %v, want %v", r.Owners(), want)
 	}
@@ -143,10 +145,21 @@ func TestAmbiguousCardsAreRefusedUntilTheDoubtEnds(t *testing.T) {
 
 func TestCardAtTheAddressOfAMissingOneIsRefusedUntilReleased(t *testing.T) {
 	t.Parallel()
-	r := newPairRig(t, "serial=01", "serial=02")
+	r := newPairRig(t, describeDSN(1), describeDSN(2))
 	r.must(r.bind("a", selectAddress(gpu)))
-	r.boot("second", describeGPU(gpu, "serial=02"))
+	r.boot("second", describeGPU(gpu, describeDSN(2)))
 	r.wantRefused(r.bind("a", selectAddress(gpu)), "has replaced")
 	r.must(r.Restore(t.Context(), "a"))
 	r.must(r.bind("b", selectAddress(gpu)))
+}
+
+func TestDoubtAboutOneModelLeavesAnotherUsable(t *testing.T) {
+	t.Parallel()
+	const nics = "0000:%[1]d:00.0  8086  1572  0200  -  0  iommu=%[1]d\n0000:%[2]d:00.0  8086  1572  0200  -  0  iommu=%[2]d\n"
+	r := newRig(t, card)
+	r.boot("first", describeGPU(gpu, "")+fmt.Sprintf(nics, 51, 52))
+	r.must(r.bind("a", selectAddress(gpu)))
+	r.boot("second", describeGPU(secondGPU, "")+fmt.Sprintf(nics, 52, 53))
+	r.must(r.bind("b", selectAddress("0000:52:00.0")))
+	r.must(r.bind("c", selectAddress("0000:53:00.0")))
 }

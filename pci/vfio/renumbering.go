@@ -2,27 +2,24 @@ package vfio
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/go-cyborg/cyborg/internal/roster"
 	"github.com/go-cyborg/cyborg/pci"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // followFunctions moves the bindings to the addresses that their functions have now.
 func (b *Binder) followFunctions() error {
-	tree := sysfs.New(b.host.sysfs)
-	devices, _, err := tree.Scan()
+	devices, _, err := b.tree.Scan()
 	if err != nil {
 		return err
 	}
-	scanned := roster.Sight(devices)
-	if reflect.DeepEqual(scanned, b.settledBus) {
-		return nil
-	}
-	b.settledBus = nil
-	present := tree.Identify(devices)
+	present := b.tree.Identify(devices)
+	b.checkSerialsOnce.Do(func() {
+		if err := b.tree.CheckSerials(devices); err != nil {
+			b.host.log.Warn("cannot read pcie serial numbers; a swap of two cards goes unseen", "error", err)
+		}
+	})
 	for i := range present {
 		present[i].Epoch = b.bootID
 	}
@@ -35,9 +32,6 @@ func (b *Binder) followFunctions() error {
 		b.host.log.Warn("owned pci function has a new address", "from", from.String(), "to", to.String())
 	}
 	b.missing = outcome.Missing
-	if len(b.missing) == 0 {
-		b.settledBus = scanned
-	}
 	return nil
 }
 
