@@ -241,7 +241,8 @@ packages:
     daemons/internal/store, ovo, ovo/cyborg]
   # conductor and agent RPC methods, version history and exceptions; the only place that builds their clients. Out of scope:
   # handlers.
-  daemons/internal/cyborgrpc: [arq, daemons/internal/config/upgradelevels, internal/ovoexceptions, ovo, ovo/**, reconcile, rpc]
+  daemons/internal/cyborgrpc: [arq, daemons/internal/config/upgradelevels, daemons/internal/hardware, internal/ovoexceptions,
+    ovo, ovo/**, reconcile, rpc]
   # chooses development or production mode and checks required options. Out of scope: I/O, the embedded services.
   daemons/internal/deployment: [daemons/internal/config, daemons/internal/config/dburl, daemons/internal/openstack/keystone,
     rpc/amqp]
@@ -261,7 +262,7 @@ packages:
   daemons/internal/drivers/pciids: [pci, pci/pciids]
   # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
   daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/store, internal/spelling, pci, reconcile, reconcile/placement, rpc]
+    daemons/internal/shellword, daemons/internal/store, internal/spelling, pci, reconcile, reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
   daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
     daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
@@ -271,7 +272,7 @@ packages:
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
-  daemons/internal/hardware: [arq, internal/cardserial, internal/placeholder, nvme, pci, reconcile]
+  daemons/internal/hardware: [arq, daemons/internal/shellword, internal/cardserial, internal/placeholder, nvme, pci, reconcile]
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
   # log formats, files, rotation and syslog. Out of scope: log messages.
@@ -290,6 +291,8 @@ packages:
   # process lifecycle: signals, readiness, metrics, periodic jobs, ordered shutdown. Out of scope: service logic.
   daemons/internal/service: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment, daemons/internal/logging,
     rpc]
+  # quotes the arguments of recommended commands. Out of scope: running them.
+  daemons/internal/shellword: []
   # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
   daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/drivestate,
     internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile]

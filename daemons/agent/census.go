@@ -44,10 +44,16 @@ func isStale(err error) bool {
 func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	state := &a.census
 	canSend := a.isHostReal && a.host.identify != nil && a.cfg.Conductor.SupportsObjectIndirection()
-	if !canSend || len(scan().present) == 0 { // a bus that cannot be read is no evidence
-		return nil
+	if !canSend {
+		return a.claimHostName(ctx, nil)
+	}
+	if len(scan().present) == 0 { // a bus that cannot be read is no evidence
+		return a.claimHostName(ctx, &hardware.Census{})
 	}
 	census := a.takeCensus(scan().present)
+	if err := a.claimHostName(ctx, &census); err != nil {
+		return err
+	}
 	fullDigest := census.FullDigest()
 	isSent := state.digest != "" && state.host == a.hostname() && state.fullDigest == fullDigest
 	if isSent && len(state.mismatches) == 0 {

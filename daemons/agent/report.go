@@ -26,7 +26,7 @@ const featureStubs = "reading which devices are stored"
 func (a *Agent) Report(ctx context.Context) error { return a.runPeriod(ctx, &period{}) }
 
 func (a *Agent) runPeriod(ctx context.Context, p *period) error {
-	err := a.reportWithFallbackName(ctx, p)
+	err := a.addRefusal(a.reportWithFallbackName(ctx, p))
 	a.endPeriod(ctx, p, err)
 	if a.cfg.Reported != nil && ctx.Err() == nil {
 		a.cfg.Reported(err)

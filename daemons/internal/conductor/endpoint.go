@@ -27,15 +27,32 @@ func (m *Manager) Endpoint() (*rpc.Endpoint, error) {
 	return ep, nil
 }
 
+// AdmitSender returns an error unless the calling machine may act under its host name.
+func (m *Manager) AdmitSender(ctx context.Context) error {
+	sender, err := cyborgrpc.ReadSender(ctx)
+	if err != nil || m.cfg.Admit == nil {
+		return err
+	}
+	return m.cfg.Admit(ctx, sender)
+}
+
 // serveObjects registers the object methods. Calling an undeclared method raises an exception. The exception class is
 // chosen so that Python clients do not try a fallback.
 func (m *Manager) serveObjects(ep *rpc.Endpoint, objects ovorpc.Methods) {
 	d := m.cfg.Dispatcher
 	objects.ClassAction.Handle(ep, func(ctx context.Context, a ovorpc.ClassActionArgs) (json.RawMessage, error) {
+		if !m.cfg.Registry.Highest(a.Object).ReadsOnly(a.Method) {
+			if err := m.AdmitSender(ctx); err != nil {
+				return nil, err
+			}
+		}
 		raw, err := d.ClassAction(ctx, a.Object, a.Method, a.Versions, a.Args, a.Kwargs)
 		return raw, cyborgrpc.Unsupported(a.Object+"."+a.Method, err)
 	})
 	objects.Action.Handle(ep, func(ctx context.Context, a ovorpc.ActionArgs) (json.RawMessage, error) {
+		if err := m.AdmitSender(ctx); err != nil {
+			return nil, err
+		}
 		raw, err := d.Action(ctx, a.Object, a.Method, a.Args, a.Kwargs)
 		return raw, cyborgrpc.Unsupported(a.Method, err)
 	})

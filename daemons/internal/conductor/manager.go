@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/operations"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -123,6 +124,8 @@ type Config struct {
 	Instances Instances
 	// Hosts, if set, is called after each report.
 	Hosts Hosts
+	// Admit, if set, is called before each report and each object method that can write. Its error refuses the call.
+	Admit func(context.Context, *hardware.Sender) error
 	// Overdue, if set, is called by [Manager.RemindAgents] with the number of drives and cards whose cleanup has been pending or running for an hour.
 	Overdue func(n int)
 	// Restored, if set, is called after restoring Placement reservations that another writer had removed. It receives

@@ -16,7 +16,15 @@ import (
 )
 
 func (m *Manager) reportData(ctx context.Context, a cyborgrpc.ReportDataArgs) error {
-	err := m.reports.submit(ctx, a.Hostname, a.Devices, m.cfg.ReplyBudget)
+	err := m.AdmitSender(ctx)
+	_, isChallenged := errors.AsType[*hardware.ChallengeError](err)
+	_, isRefused := errors.AsType[*hardware.RefusedError](err)
+	if isChallenged || isRefused {
+		return err
+	}
+	if err == nil {
+		err = m.reports.submit(ctx, a.Hostname, a.Devices, m.cfg.ReplyBudget)
+	}
 	if err != nil && ctx.Err() == nil {
 		m.log.ErrorContext(ctx, "report failed; the agent will retry", "host", a.Hostname, "devices", len(a.Devices), "error", err)
 	}

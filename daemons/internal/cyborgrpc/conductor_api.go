@@ -19,6 +19,7 @@ type ConductorAPI struct {
 	objects ovorpc.Methods
 	wire    Wire
 
+	claimant      Claimant
 	lastReport    atomic.Pointer[reportDigest] // nil unless the latest report succeeded
 	servesObjects atomic.Bool                  // a conductor has run a class method, and none has refused RPC 1.1 since
 }
@@ -52,8 +53,12 @@ func (c *ConductorAPI) Cap() rpc.Version { return c.remote.Cap }
 // Indirection returns a client that runs object methods in a conductor. Calls fail locally if the version cap is below
 // 1.1, and with a *[TooOldError] if the conductor does not support them.
 func (c *ConductorAPI) Indirection() *Indirection {
-	return &Indirection{client: &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.isReadOnly}, isServed: &c.servesObjects}
+	client := &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.isReadOnly}
+	return &Indirection{client: client, isServed: &c.servesObjects, claimant: &c.claimant}
 }
+
+// Claimant returns the part of the client that names an agent's machine in reports and object methods.
+func (c *ConductorAPI) Claimant() *Claimant { return &c.claimant }
 
 // isReadOnly reports whether a class method is declared read-only.
 func (c *ConductorAPI) isReadOnly(object, method string) bool {

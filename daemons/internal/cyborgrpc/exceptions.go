@@ -2,6 +2,7 @@ package cyborgrpc
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/internal/ovoexceptions"
@@ -27,7 +28,7 @@ const (
 // Cyborg's own classes carry the HTTP status in code. A class that is not in the table arrives as
 // *[rpc.RemoteError].
 func Exceptions() rpc.Exceptions {
-	return append(cyborgExceptions(), ovoexceptions.Table()...)
+	return slices.Concat(cyborgExceptions(), senderExceptions(), ovoexceptions.Table())
 }
 
 func cyborgExceptions() rpc.Exceptions {

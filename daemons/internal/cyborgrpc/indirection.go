@@ -33,13 +33,18 @@ func (e *TooOldError) Is(target error) bool { return target == errors.ErrUnsuppo
 type Indirection struct {
 	client   *ovorpc.Client
 	isServed *atomic.Bool // see ConductorAPI.servesObjects
+	claimant *Claimant
 }
 
 var _ ovo.Indirection = (*Indirection)(nil)
 
 // ObjectClassActionVersions implements [ovo.Indirection].
 func (i *Indirection) ObjectClassActionVersions(ctx context.Context, object, method string, versions ovo.Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {
-	raw, err := i.client.ObjectClassActionVersions(ctx, object, method, versions, args, kwargs)
+	var raw json.RawMessage
+	err := i.claimant.run(ctx, func(ctx context.Context) (err error) {
+		raw, err = i.client.ObjectClassActionVersions(ctx, object, method, versions, args, kwargs)
+		return err
+	})
 	if err == nil || errors.Is(err, rpc.ErrUnsupportedVersion) || errors.Is(err, rpc.ErrNoSuchMethod) {
 		i.isServed.Store(err == nil)
 	}
@@ -48,7 +53,11 @@ func (i *Indirection) ObjectClassActionVersions(ctx context.Context, object, met
 
 // ObjectAction implements [ovo.Indirection].
 func (i *Indirection) ObjectAction(ctx context.Context, object json.RawMessage, method string, args, kwargs json.RawMessage) (json.RawMessage, error) {
-	raw, err := i.client.ObjectAction(ctx, object, method, args, kwargs)
+	var raw json.RawMessage
+	err := i.claimant.run(ctx, func(ctx context.Context) (err error) {
+		raw, err = i.client.ObjectAction(ctx, object, method, args, kwargs)
+		return err
+	})
 	return raw, wrapTooOld("object method "+method, err)
 }
 

@@ -43,7 +43,11 @@ func (c *ConductorAPI) ReportData(ctx context.Context, hostname string, devices 
 	if c.servesObjects.Load() || isRepeated {
 		method = method.Idempotent().Watched(heartbeatTimeout)
 	}
-	if _, err := method.Call(ctx, c.remote, encodedReportArgs{hostname, encoded}); err != nil {
+	err = c.claimant.run(ctx, func(ctx context.Context) error {
+		_, err := method.Call(ctx, c.remote, encodedReportArgs{hostname, encoded})
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	c.lastReport.Store(&digest)

@@ -82,7 +82,8 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 		}
 	}
 	for i := range status.Mismatches {
-		if m := &status.Mismatches[i]; m.Kind != hardware.Candidate { // the device that it may be has the problem
+		// A candidate is a problem of the device that it may be, and a dispute is one of the host.
+		if m := &status.Mismatches[i]; m.Kind != hardware.Candidate && m.Kind != hardware.Disputed {
 			h.addProblem(m.Address.String(), describeMismatch(h.Name, m, status.Status))
 		}
 	}
@@ -180,6 +181,8 @@ func adviseOnMismatch(host string, m *hardware.Mismatch, status hardware.Status)
 	const restore = "put the device back, or delete or shelve its instance, which erases its NVMe drives; enable a disabled device to remove it"
 	confirm := formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
 	switch {
+	case m.Kind == hardware.Disputed:
+		return "follow the remedy of the host's problem name_disputed, then wait for the next report"
 	case m.Kind == hardware.Reselected:
 		return "correct that rule and restart the agent, or accept the change with " + formatCommand("device acknowledge", host, m.Address.String())
 	case m.Kind == hardware.Uncleaned:

@@ -107,6 +107,7 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 		host.addDeviceProblems(&host.Devices[i], s.now)
 	}
 	s.addHardwareProblems(&host, h.Hardware)
+	s.addMachineProblems(&host, h.Tenure)
 	return host
 }
 

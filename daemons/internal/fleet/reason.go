@@ -3,9 +3,9 @@ package fleet
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -42,6 +42,11 @@ const (
 	CodeReportFailed Code = "report_failed"
 	// CodeReportOverdue means that no report was recorded for five periods, but the host is not marked stale.
 	CodeReportOverdue Code = "report_overdue"
+	// CodeMachineRefused means that a second machine reports under the host's name, and changes nothing. The problem ends five
+	// periods after its last attempt, or with `host hand-over`.
+	CodeMachineRefused Code = "machine_refused"
+	// CodeNameDisputed means that two machines have acted under the host's name. All its devices are withheld until `host hand-over`.
+	CodeNameDisputed Code = "name_disputed"
 	// CodeMoreProblems means that the report had more problems than are stored; `host plan` lists most of them.
 	CodeMoreProblems Code = "more_problems"
 	// CodeEraseOverdue means that an erase has been pending for over an hour.
@@ -75,23 +80,14 @@ func (c Code) isProblem() bool {
 
 const auditRemedy = "run `cyborg-manage audit`"
 
-var plainWord = regexp.MustCompile(`^[\w.:-]+$`)
-
 // formatCommand returns a cyborg-manage command that is safe to paste into a shell.
 func formatCommand(command, argument string, flags ...string) string {
-	return "`cyborg-manage " + strings.Join(append([]string{command, quoteArgument(argument)}, flags...), " ") + "`"
-}
-
-func quoteArgument(argument string) string {
-	if plainWord.MatchString(argument) {
-		return argument
-	}
-	return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	return "`cyborg-manage " + strings.Join(append([]string{command, shellword.Quote(argument)}, flags...), " ") + "`"
 }
 
 // guestReason describes a function that a guest has without an ARQ.
 func guestReason(b *reconcile.Blocker) Reason {
-	guest := quoteArgument(cmp.Or(b.Guest.Name, b.Instance))
+	guest := shellword.Quote(cmp.Or(b.Guest.Name, b.Instance))
 	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", guest, b.Instance, b.Address)
 	if b.Conflict != pci.ConflictFunction {
 		detail += " (" + string(b.Conflict) + ")"

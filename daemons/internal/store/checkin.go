@@ -88,6 +88,11 @@ func (d dialect) listHostSources() []digestSource {
 	}
 }
 
+// listMachineSources returns the source whose key is the digest of the admitted machine. Its parameter is the host.
+func listMachineSources() []digestSource {
+	return []digestSource{{table: "go_cyborg_machines", alias: "x", from: " WHERE x.hostname = ?", columns: "hostname", key: "x.admitted"}}
+}
+
 // listDriveSources returns the sources that are selected by the UUIDs of the devices that need cleanup.
 func listDriveSources() []digestSource {
 	const ofDrives = " WHERE x.device_uuid IN ?"
@@ -114,18 +119,33 @@ func listProviderSources() []digestSource {
 // the rows that a report of the host reads, and the receipt of the last report. It usually takes three statements.
 // The receipt is empty unless the stored inspection has [inspectionMarker], because the agent cannot tell who saved it.
 //
-// It returns [ErrNoExtensions] unless all extension tables exist.
-func (s *Store) CheckIn(ctx context.Context, host string) (answer hardware.CheckIn, err error) {
+// It returns [ErrNoExtensions] unless the extension tables of version 5 exist.
+func (s *Store) CheckIn(ctx context.Context, host string) (hardware.CheckIn, error) {
+	return s.CheckInAs(ctx, host, nil)
+}
+
+// CheckInAs is like [Store.CheckIn], but changes nothing and returns [ErrUnknownSender] unless the sender is nil or admitted.
+func (s *Store) CheckInAs(ctx context.Context, host string, sender *hardware.Sender) (answer hardware.CheckIn, err error) {
 	var rows []digestRow
+	var checksSender bool
 	err = s.readWithoutTx(ctx, "CheckIn", func(t *tx) (err error) {
 		if err = t.requireVersion(ctx, registerVersion); err == nil {
-			rows, err = t.readDigestRows(ctx, host)
+			// A query for a missing version would be a fourth statement. Each complete period refreshes the cached one.
+			checksSender = sender != nil && s.extensionVersion.Load() >= machineVersion
+			rows, err = t.readDigestRows(ctx, host, checksSender)
 		}
 		return err
 	})
 	if err != nil {
 		return answer, err
 	}
+	machine := findHostRow(rows, "go_cyborg_machines")
+	isClaimed := machine.table != ""
+	if checksSender && needsDecision(*sender, machine.key, isClaimed) {
+		return answer, ErrUnknownSender
+	}
+	// Older conductors must compute the same digest.
+	rows = slices.DeleteFunc(rows, func(row digestRow) bool { return row.table == "go_cyborg_machines" })
 	inspection := findHostRow(rows, "go_cyborg_hardware")
 	isInspectionDue := inspection.extra != ""
 	// If a statement runs late, it counts as one more check-in.
@@ -148,7 +168,7 @@ func (s *Store) CheckIn(ctx context.Context, host string) (answer hardware.Check
 
 // readDigestRows needs no snapshot. If a row changes between the statements, this digest or the next one differs. The second
 // statement lists the keys that the first has found, because MySQL cannot join tables whose collations differ.
-func (t *tx) readDigestRows(ctx context.Context, host string) ([]digestRow, error) {
+func (t *tx) readDigestRows(ctx context.Context, host string, withMachine bool) ([]digestRow, error) {
 	devices := digestQuery{d: t.s.d}
 	devices.addForHost(listDeviceSources(), host)
 	rows, err := t.runDigestQuery(ctx, devices)
@@ -160,6 +180,9 @@ func (t *tx) readDigestRows(ctx context.Context, host string) ([]digestRow, erro
 		extensions := digestQuery{d: t.s.d}
 		if start == 0 {
 			extensions.addForHost(t.s.d.listHostSources(), host)
+		}
+		if start == 0 && withMachine {
+			extensions.addForHost(listMachineSources(), host)
 		}
 		extensions.addForKeys(listDriveSources(), cutKeys(drives, start))
 		extensions.addForKeys(listProviderSources(), cutKeys(providers, start))

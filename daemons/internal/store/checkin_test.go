@@ -54,7 +54,7 @@ func classifyColumns() map[string]columnClasses {
 			"created_at hostname handle_uuid provider_uuid profile_id group_id bitstream_id set_size erases",
 		},
 		"alembic_version": {}, "device_profiles": {}, "reservations": {},
-		"go_cyborg_version": {}, "go_cyborg_erase_waits": {}, "go_cyborg_audit_log": {}, "go_cyborg_project_pins": {},
+		"go_cyborg_version": {}, "go_cyborg_erase_waits": {}, "go_cyborg_audit_log": {}, "go_cyborg_project_pins": {}, "go_cyborg_machines": {},
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // ExtensionVersion is the version of the extension tables that this release creates. Extension tables belong to this
 // project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
 // adds to an earlier one, so a release also runs on tables of a higher version.
-const ExtensionVersion = registerVersion
+const ExtensionVersion = machineVersion
 
 // A feature requires only the version that added its table, so it stays on between the installation of a release and
 // the upgrade of the database.
@@ -22,6 +22,7 @@ const (
 	consentVersion  = 4
 	hardwareVersion = consentVersion
 	registerVersion = 5
+	machineVersion  = 6
 )
 
 const (
@@ -66,6 +67,7 @@ func extensionTables() []extensionTable {
 		consentTable(),
 		hardwareTable(),
 		registerTable(),
+		machineTable(),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -49,6 +50,8 @@ type Host struct {
 	reconcile.HostFacts
 	State    HostState // only Host is set if the host has no row
 	Hardware Hardware
+	// Tenure is set for [FleetQuery.ForDisplay] if another machine has used the host's name.
+	Tenure *hardware.Tenure
 	// TopologyError is set if the stored topology cannot be parsed. The facts then show no conflicts.
 	TopologyError error
 }
@@ -62,7 +65,7 @@ func (s *Store) Fleet(ctx context.Context, q FleetQuery) (f *Fleet, err error) {
 	}
 	err = read(ctx, "Fleet", func(t *tx) error {
 		if f, err = t.readFleet(ctx, q); err == nil && q.ForDisplay {
-			err = errors.Join(t.readErases(ctx, f, q), t.readDisableReasons(ctx, f))
+			err = errors.Join(t.readErases(ctx, f, q), t.readDisableReasons(ctx, f), t.readTenures(ctx, f, q))
 		}
 		return err
 	})

@@ -345,6 +345,9 @@ func (t *tx) moveHardware(ctx context.Context, from, to string) error {
 
 // removeHardware deletes the record of a host that has no devices.
 func (t *tx) removeHardware(ctx context.Context, host string) error {
+	if err := t.removeTenure(ctx, host); err != nil {
+		return err
+	}
 	if err := t.removeRegister(ctx, host); err != nil {
 		return err
 	}

@@ -40,6 +40,9 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 		if former, register, err = t.lockRegister(ctx, host); err != nil {
 			return err
 		}
+		if err := t.checkUndisputed(ctx, host, former); err != nil {
+			return err
+		}
 		if _, err := t.lockTopology(ctx, host); err != nil { // a bind must not change what is held
 			return err
 		}
@@ -51,7 +54,7 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 			s.log.LogAttrs(ctx, slog.LevelWarn, "stored identities of the PCI functions are damaged; rebuilding them", slog.String("host", host))
 			register = hardware.RebuildRegister(census, inventory.Devices, former)
 		}
-		outcome = register.Follow(census, inventory.Devices, former)
+		outcome = register.Follow(census, inventory.Devices, former.WithoutDispute())
 		if err := t.moveDevices(ctx, host, inventory.Devices, register, &outcome); err != nil {
 			return err
 		}
@@ -96,15 +99,15 @@ func (s *Store) logCensus(ctx context.Context, host string, former hardware.Reco
 	}
 }
 
-// checkCensus refuses an inspection whose census is not the stored one, as after a restore, or whose mismatches are lost.
-// The agent then sends the census again before it reports.
+// checkCensus refuses an inspection whose census is not the stored one, as after a restore, or whose mismatches are lost or those of
+// a dispute. The agent then sends the census again before it reports.
 func (t *tx) checkCensus(ctx context.Context, host string, in *hardware.Inspection, status hardware.Status) error {
 	if in.Census == "" {
 		return nil
 	}
 	register, err := t.readRegister(ctx, host)
 	lacksEvidence := in.FullCensus != "" && register.FullDigest != in.FullCensus // as after a census to an older conductor
-	needsCensus := register.Digest != in.Census || lacksEvidence || status.Damage == hardware.NeedsCensus
+	needsCensus := register.Digest != in.Census || lacksEvidence || status.Damage == hardware.NeedsCensus || status.HasDispute()
 	if err == nil && needsCensus {
 		return &cyborg.StaleHandleError{UUID: "of host " + host, Field: hardware.FactCensus}
 	}

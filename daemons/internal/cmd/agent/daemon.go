@@ -160,20 +160,21 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	}
 	log := p.Logger.Named("cyborg.agent.manager")
 	follow := newReportMonitor(p, status, log)
+	gate := newQueueGate(log, firstAnswerWait)
 	for _, text := range versionCapWarnings(p.Config) {
 		log.Warn(text)
 	}
 	runner, ep, err := d.Assemble(Assembly{
 		Config: p.Config, Options: drivers.OptionsOf(p.Config), Conductor: conductor, Registry: p.Registry,
 		Agent: agent.Config{
-			Hostname: names[0], OtherName: fallbackName(names), Inventory: conductor.Inventory(), Logger: log, Reported: follow.recordResult,
+			Hostname: names[0], OtherName: fallbackName(names), Inventory: conductor.Inventory(), Logger: log, Reported: gate.observe(follow.recordResult),
 			NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	servers, err := newServers(p, bus, names, messaging.Service{
+	servers, err := newServers(p, bus, gate, names, messaging.Service{
 		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: cyborgrpc.NewWire(registry),
 		Logger: p.Logger.Named("cyborg.agent"), Metrics: measured,
 	})
@@ -192,24 +193,23 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 
 // newServers creates one RPC server for each distinct name of the host: [DEFAULT] host and the resource provider names.
 // The provider names are needed because conductors address the agent by the provider name in Nova's bind request.
-func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
+func newServers(p *service.Process, bus rpc.Transport, gate *queueGate, names []string, s messaging.Service) ([]service.Part, error) {
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
-	p.Readiness.Explain(conditionBus, messaging.ListenImpediment(p.Config, bus, s.Topic))
-	server, err := messaging.NewServer(p.Config, bus, s)
-	if err != nil {
+	p.Readiness.Explain(conditionBus, gate.explain(messaging.ListenImpediment(p.Config, bus, s.Topic)))
+	newPart := func(name string, s messaging.Service) service.Part {
+		newServer := func() (*rpc.Server, error) { return messaging.NewServer(p.Config, bus, s) }
+		return service.Part{Name: name, Run: func(ctx context.Context) error { return gate.serve(ctx, newServer) }}
+	}
+	if _, err := messaging.NewServer(p.Config, bus, s); err != nil { // invalid options must fail before anything is sent
 		return nil, err
 	}
-	parts := []service.Part{{Name: "rpc server", Run: server.Run}}
+	parts := []service.Part{newPart("rpc server", s)}
 	for _, name := range names {
 		if name == p.Config.String("DEFAULT", "host") {
 			continue
 		}
 		s.Name, s.Ready = name, nil
-		server, err := messaging.NewServer(p.Config, bus, s)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, service.Part{Name: "rpc server of " + name, Run: server.Run})
+		parts = append(parts, newPart("rpc server of "+name, s))
 	}
 	return parts, nil
 }

@@ -42,6 +42,8 @@ func (d Daemon) RunEmbedded(ctx context.Context, e Embedding) (err error) {
 	if e.WrapInventory != nil {
 		e.Agent.Inventory = e.WrapInventory(e.Agent.Inventory)
 	}
+	gate := newQueueGate(e.Agent.Logger, 0)
+	e.Agent.Reported = gate.observe(e.Agent.Reported)
 	runner, endpoint, err := d.Assemble(e.Assembly)
 	if err != nil {
 		return fmt.Errorf("agent start: %w", err)
@@ -51,30 +53,28 @@ func (d Daemon) RunEmbedded(ctx context.Context, e Embedding) (err error) {
 			return err
 		}
 	}
-	return e.serve(ctx, runner, endpoint)
+	return e.serve(ctx, runner, endpoint, gate)
 }
 
 // serve starts the agent's RPC server and then runs the agent.
-func (e Embedding) serve(ctx context.Context, runner *agent.Agent, endpoint *rpc.Endpoint) error {
+func (e Embedding) serve(ctx context.Context, runner *agent.Agent, endpoint *rpc.Endpoint, gate *queueGate) error {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
 		return err
 	}
 	serving := make(chan struct{})
 	announce := sync.OnceFunc(func() { close(serving) })
-	server, err := messaging.NewServer(e.Config, e.Bus, messaging.Service{
+	service := messaging.Service{
 		Topic: cyborgrpc.AgentTopic, Name: e.Agent.Hostname, Endpoint: endpoint, Wire: cyborgrpc.NewWire(registry), Logger: e.Agent.Logger, Metrics: e.Metrics,
 		Ready: func(up bool) {
 			if up {
 				announce()
 			}
 		},
-	})
-	if err != nil {
-		return err
 	}
+	newServer := func() (*rpc.Server, error) { return messaging.NewServer(e.Config, e.Bus, service) }
 	group, running := errgroup.WithContext(ctx)
-	group.Go(func() error { return server.Run(running) })
+	group.Go(func() error { return gate.serve(running, newServer) })
 	group.Go(func() error {
 		select {
 		case <-serving:

@@ -39,7 +39,7 @@ func (p *Plane) addConductor() error {
 		Providers: cloud.Placement, Agents: p.agents,
 		Notifier: wrap(p.deps.Hooks.Notifier, cloud.notifier()), Images: wrap(p.deps.Hooks.Images, cloud.images), Now: p.deps.Hooks.Now,
 		Registry: p.registry, Dispatcher: dispatcher, Leases: p.leases, Logger: p.log,
-		Instances: p.tracker, Hosts: p.hosts,
+		Instances: p.tracker, Hosts: p.hosts, Admit: p.hosts.Admit,
 		ReplyBudget: replyBudget, PlacementWorkers: int(cfg.Int("conductor", "placement_workers")),
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),
 		StepTimeout: messaging.Timeout(cfg),
@@ -85,10 +85,19 @@ type gatedStore struct {
 
 // HostFact implements [cyborg.HostFactStore].
 func (s gatedStore) HostFact(ctx context.Context, host, kind string) (string, error) {
+	sender, err := cyborgrpc.ReadSender(ctx)
+	if err != nil {
+		return "", err
+	}
+	if kind == hardware.FactMachine {
+		if err := s.hosts.Admit(ctx, sender); err != nil {
+			return "", err
+		}
+	}
 	if kind != hardware.FactCheckIn {
 		return s.Store.HostFact(ctx, host, kind)
 	}
-	answer, err := s.hosts.CheckIn(ctx, host)
+	answer, err := s.hosts.CheckIn(ctx, host, sender)
 	if err != nil {
 		return "", err
 	}
@@ -106,5 +115,24 @@ func (s gatedStore) BeginCleanupAfter(ctx context.Context, device, attempt strin
 	if err := s.gate.Check(ctx, device, attempt, owners); err != nil {
 		return err
 	}
+	if err := s.noteCleanup(ctx, device); err != nil {
+		return err
+	}
 	return s.Store.BeginCleanup(ctx, device, attempt)
+}
+
+// FinishCleanup implements [cyborg.CleanupKeeper].
+func (s gatedStore) FinishCleanup(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, reason string) error {
+	if err := s.noteCleanup(ctx, device); err != nil { // an older conductor may have begun it
+		return err
+	}
+	return s.Store.FinishCleanup(ctx, device, attempt, outcome, reason)
+}
+
+func (s gatedStore) noteCleanup(ctx context.Context, device string) error {
+	sender, err := cyborgrpc.ReadSender(ctx)
+	if err != nil {
+		return err
+	}
+	return s.hosts.NoteCleanup(ctx, sender, device)
 }

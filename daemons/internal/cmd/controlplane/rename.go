@@ -18,6 +18,9 @@ func (s renamingStore) SaveHostFact(ctx context.Context, host, kind, value strin
 		if err := s.plane.Manager.FollowHostRename(ctx, host); err != nil {
 			return err
 		}
+		if err := s.plane.Manager.AdmitSender(ctx); err != nil { // the devices may have come with another machine's tenure
+			return err
+		}
 	}
 	return s.Store.SaveHostFact(ctx, host, kind, value)
 }

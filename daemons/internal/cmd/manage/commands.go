@@ -58,6 +58,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.hostPlanCommand(),
 			t.hostDrainCommand(),
 			t.hostResumeCommand(),
+			t.hostHandOverCommand(),
 			t.hostForgetCommand(),
 		}},
 		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{

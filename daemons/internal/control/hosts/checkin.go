@@ -9,17 +9,13 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // CheckIn records that a host's agent is alive, and returns the digest of the host's rows and providers. It keeps no state, so
-// any conductor gives the same answer.
-func (m *Monitor) CheckIn(ctx context.Context, host string) (hardware.CheckIn, error) {
-	answer, err := m.cfg.Store.CheckIn(ctx, host)
-	if store.IgnoreNoExtensions(err) != nil {
-		m.noteInterruption()
-	}
+// any conductor gives the same answer. It checks the sender as [Monitor.Admit] does.
+func (m *Monitor) CheckIn(ctx context.Context, host string, sender *hardware.Sender) (hardware.CheckIn, error) {
+	answer, err := m.checkInAs(ctx, host, sender)
 	if err != nil {
 		return hardware.CheckIn{}, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -95,6 +96,7 @@ func countStatements(p *testcloud.Process) *atomic.Int64 {
 func TestNineOfTenPeriodsCostOneCallAndThreeStatements(t *testing.T) {
 	testcloud.Run(t, withoutJobs(), func(c *testcloud.Cloud) {
 		hardware := testcloud.StandardHardware()
+		hardware.Files["class/dmi/id/product_uuid"] = recorded.Node{Content: []byte("x")} // so that the conductor checks the machine
 		scans := countScans(&hardware)
 		h := c.AddHost("cn1", hardware)
 		c.Boot(h.Provider(testcloud.GPU), h.Provider(testcloud.Drive)).DefineGuest(h)

@@ -18,7 +18,13 @@ func runOnPageHost(t *testing.T, hardware testcloud.Hardware, test func(bay)) {
 // followSection runs the commands of a section of the page on changed addresses, waits for a report, and returns their output.
 func (b bay) followSection(heading string) (output string) {
 	b.Helper()
-	page, err := os.ReadFile("../../../../docs/operator/pci-addresses.md")
+	return b.followPage("pci-addresses.md", heading)
+}
+
+// followPage is like followSection for any page of the operator's manual.
+func (b bay) followPage(name, heading string) (output string) {
+	b.Helper()
+	page, err := os.ReadFile("../../../../docs/operator/" + name)
 	b.Must(err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -76,6 +76,7 @@ var cases = []testCase{
 	{"a pinned project is not corrected", testProjectPins},
 	{"a stale withholding is not saved", testWithholdings},
 	{"a census moves devices", testCensusMovesDevices},
+	{"a dispute lasts until a hand-over", testDisputeLastsUntilAHandOver},
 	{"nvme withdrawn in the middle of a bind", withdrawnMeanwhile},
 	{"nvme claimed in the middle of a bind", claimedMeanwhile},
 	{"a handle that two requests name stays in use", sharedHandle},

@@ -135,6 +135,9 @@ func (c cloud) startStorageAgent(t *testing.T, drives *simhost.Host) {
 			return host
 		},
 	}
+	dmi := filepath.Join(cfg.Sysfs, "class/dmi/id")
+	testutil.Must(t, os.MkdirAll(dmi, 0o750))
+	testutil.Must(t, os.WriteFile(filepath.Join(dmi, "product_uuid"), []byte("4c4c4544-0042-3510-8052-b4c04f4d3232\n"), 0o600))
 	ended := make(chan error, 1)
 	go func() { ended <- c.RunAgent(t.Context(), cfg) }()
 	t.Cleanup(func() {

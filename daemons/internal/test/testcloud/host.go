@@ -61,15 +61,18 @@ func (c *Cloud) AddHost(name string, hardware Hardware) *Host {
 // NewHost creates a host and its root provider, as nova-compute would. Its agent is not started.
 func (c *Cloud) NewHost(name string, hardware Hardware) *Host {
 	c.Helper()
-	dir := filepath.Join(c.Dir, "hosts", name)
-	h := &Host{Name: name, Dir: dir, Sysfs: filepath.Join(dir, "sys"), Drives: &simhost.Host{}, Hardware: hardware, cloud: c, cancel: func() {}}
 	root, err := c.Placement.CreateProvider("", name, "")
 	c.Must(err)
-	h.Root = root.UUID
 	cpus := memory.NewResourceInventory()
 	cpus.Total = 1 << 20
 	_, err = c.Placement.PutInventories(root.UUID, root.Generation, map[string]memory.ResourceInventory{"VCPU": cpus}, true)
 	c.Must(err)
+	return c.newMachine(name, root.UUID, filepath.Join(c.Dir, "hosts", name), hardware)
+}
+
+func (c *Cloud) newMachine(name, root, dir string, hardware Hardware) *Host {
+	c.Helper()
+	h := &Host{Name: name, Root: root, Dir: dir, Sysfs: filepath.Join(dir, "sys"), Drives: &simhost.Host{}, Hardware: hardware, cloud: c, cancel: func() {}}
 	h.writeTree()
 	for address, drive := range hardware.Drives {
 		drive.Serial = cmp.Or(drive.Serial, fmt.Sprintf("S%d-%s", len(c.hosts)+1, address))
@@ -77,6 +80,12 @@ func (c *Cloud) NewHost(name string, hardware Hardware) *Host {
 	}
 	c.hosts = append(c.hosts, h)
 	return h
+}
+
+// NewNamesake creates a second machine that has a copy of the host's configuration, and so its name. Its agent is not started.
+func (h *Host) NewNamesake(hardware Hardware) *Host {
+	h.cloud.Helper()
+	return h.cloud.newMachine(h.Name, h.Root, fmt.Sprint(h.Dir, "-", len(h.cloud.hosts)), hardware)
 }
 
 // writeTree replaces the PCI tree by that of h.Hardware.

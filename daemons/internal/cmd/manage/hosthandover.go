@@ -1,0 +1,78 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+// handOverPeriods is the number of periods without a report after which a hand-over needs no --force.
+const handOverPeriods = 2
+
+func (t Tool) hostHandOverCommand() cli.Command {
+	return cli.Command{
+		Use: "hand-over HOST MACHINE", Short: "Give a host's name to a machine that is refused",
+		Long: "Use it if host show lists machine_refused or name_disputed. MACHINE is the listed boot ID or DMI UUID. Name the machine that runs the " +
+			"host's servers: a wrong answer gives a server another's device. The machine's next report applies the command. It is audited and safe to repeat.",
+		Example: Program + " host hand-over compute-1 " + exampleUUID + " --reason mainboard", MinArgs: 2, MaxArgs: 2,
+		Flags: append(cli.OutputFlags(),
+			cli.StringFlag("reason TEXT", "note for the audit log"),
+			cli.BoolFlag("dry-run", "run the checks and change nothing"),
+			cli.BoolFlag("force", "take the name from a machine that has reported in the last two periods"),
+		),
+		Run: t.withStore((*session).handOverHost),
+	}
+}
+
+// handOverStatus is the output of "host hand-over".
+type handOverStatus struct {
+	Host string           `json:"host"`
+	From hardware.Machine `json:"from"`
+	To   hardware.Machine `json:"to"`
+	// Needed is false if the machine held the name already. Changed is also false in a dry run.
+	Needed  bool `json:"needed"`
+	Changed bool `json:"changed"`
+	DryRun  bool `json:"dry_run"`
+}
+
+func (s *session) handOverHost(ctx context.Context) error {
+	host := s.Args[0]
+	order := store.HandOver{
+		Host: host, Machine: s.Args[1], DryRun: s.Bool("dry-run"), Audit: s.newAuditEntry("host hand-over", host, s.String("reason")),
+	}
+	if !s.Bool("force") {
+		order.Silence = handOverPeriods * cmp.Or(s.cfg.Seconds("conductor", "agent_report_period"), time.Minute)
+	}
+	result, err := s.store.HandOverHost(ctx, order)
+	if errors.Is(err, store.ErrHolderReports) {
+		return fmt.Errorf("cannot hand over host %q: %s has reported in the last %v; if it no longer runs the host's servers, "+
+			"stop its cyborg-agent and wait that long, or add --force", host, cli.Printable(result.From.String()), order.Silence)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot hand over host %q: %w; see %s host show %s", host, err, Program, cli.Printable(host))
+	}
+	status := handOverStatus{
+		Host: host, From: result.From, To: result.To, Needed: result.IsNeeded, Changed: result.IsNeeded && !order.DryRun, DryRun: order.DryRun,
+	}
+	if s.Format() == "json" {
+		return cli.WriteJSON(s.Stdout, status)
+	}
+	_, err = fmt.Fprintln(s.Stdout, cli.Printable(status.describe()))
+	return err
+}
+
+func (h handOverStatus) describe() string {
+	switch {
+	case !h.Needed:
+		return fmt.Sprintf("nothing changed: host %s already belongs to %s", h.Host, h.To)
+	case h.DryRun:
+		return fmt.Sprintf("would hand host %s over to %s", h.Host, h.To)
+	}
+	return fmt.Sprintf("handed host %s over to %s; wait for its next report before you start a server", h.Host, h.To)
+}

@@ -1,0 +1,81 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// Admit returns nil if a machine may act under its host name. Otherwise the error is a *[hardware.ChallengeError], a
+// *[hardware.RefusedError] or the database's. A nil sender, as of a Python or older agent, is admitted.
+func (m *Monitor) Admit(ctx context.Context, sender *hardware.Sender) error {
+	if sender == nil {
+		return nil
+	}
+	silence := store.StalePeriods * m.cfg.Period
+	a, err := m.cfg.Store.AdmitMachine(ctx, *sender, silence)
+	switch {
+	case errors.Is(err, store.ErrNoExtensions):
+		return nil
+	case err != nil:
+		m.noteInterruption()
+		return err
+	case a.Ruling == hardware.RulingTakeover:
+		m.log.WarnContext(ctx, "another machine has taken over a silent host",
+			"host", sender.Host, "from", a.Former.Holder.String(), "to", sender.Machine.String())
+		return nil
+	case a.Ruling.Admits():
+		return nil
+	case a.Ruling == hardware.RulingChallenge:
+		return &hardware.ChallengeError{Token: a.Next.Term.Token}
+	}
+	refusal := a.Next.DescribeRefusal(sender.Host, sender.Machine)
+	wasRefused := slices.Contains(a.Former.ListRefused(time.Now().Add(-silence)), sender.Machine)
+	if !wasRefused && !a.Former.IsDisputed {
+		m.log.ErrorContext(ctx, "two machines use one host name; call refused", "host", sender.Host, "cause", refusal.Detail, "remedy", refusal.Remedy)
+	}
+	if a.Next.IsDisputed {
+		m.reserveDisputedHost(ctx, sender.Host)
+	}
+	return refusal
+}
+
+// reserveDisputedHost updates Placement, which no report does during a dispute.
+func (m *Monitor) reserveDisputedHost(ctx context.Context, host string) {
+	mayBeVoided := func(d *reconcile.Device) bool { return d.State == reconcile.StatePendingCleaning }
+	_, voidedErr := m.cfg.Capacity.SyncHost(ctx, host, capacity.Options{Changed: mayBeVoided}) // writes only those devices
+	_, othersErr := m.cfg.Capacity.SyncHost(ctx, host, capacity.Options{})
+	if err := cmp.Or(voidedErr, othersErr); err != nil {
+		m.log.WarnContext(ctx, "reserving the devices of a disputed host failed; will retry", "host", host, "error", err)
+	}
+}
+
+// NoteCleanup records that an admitted machine cleans a device. It does nothing for a nil sender.
+func (m *Monitor) NoteCleanup(ctx context.Context, sender *hardware.Sender, device string) error {
+	if sender == nil {
+		return nil
+	}
+	return m.cfg.Store.NoteCleanup(ctx, *sender, device)
+}
+
+// checkInAs records a check-in unless its sender is refused. The holder's check-in takes no further statement.
+func (m *Monitor) checkInAs(ctx context.Context, host string, sender *hardware.Sender) (hardware.CheckIn, error) {
+	answer, err := m.cfg.Store.CheckInAs(ctx, host, sender)
+	if errors.Is(err, store.ErrUnknownSender) {
+		if err := m.Admit(ctx, sender); err != nil {
+			return hardware.CheckIn{}, err
+		}
+		answer, err = m.cfg.Store.CheckIn(ctx, host)
+	}
+	if store.IgnoreNoExtensions(err) != nil {
+		m.noteInterruption()
+	}
+	return answer, err
+}

@@ -1,0 +1,127 @@
+package hardware
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// Disputed is the kind of the mismatch that every stored address has once two machines have acted under the host's name. It
+// ends with the first census after a hand-over.
+const Disputed MismatchKind = "disputed"
+
+func isDisputed(m Mismatch) bool { return m.Kind == Disputed }
+
+// HasDispute reports whether an address is [Disputed].
+func (s Status) HasDispute() bool { return slices.ContainsFunc(s.Mismatches, isDisputed) }
+
+// WithDispute returns a record in which all addresses of the stored devices are [Disputed]. These mismatches come first, because
+// no other remedy works before theirs.
+func (r Record) WithDispute(stored []reconcile.Device) Record {
+	var addresses []Address
+	for i := range stored {
+		addresses = append(addresses, ListAddresses(&stored[i])...)
+	}
+	var mismatches []Mismatch
+	slices.SortFunc(addresses, Address.Compare)
+	for _, a := range slices.Compact(addresses) {
+		mismatches = append(mismatches, Mismatch{Address: a, Kind: Disputed, Detail: "two machines have reported under this host name"})
+	}
+	r.Mismatches = slices.Concat(mismatches, r.WithoutDispute().Mismatches)
+	return r
+}
+
+// WithoutDispute returns a record with only the mismatches that the last census has found.
+func (r Record) WithoutDispute() Record {
+	r.Mismatches = slices.DeleteFunc(slices.Clone(r.Mismatches), isDisputed)
+	return r
+}
+
+// ListVoided returns the devices whose cleanups are void because a superseded boot has returned.
+//
+// An erase is tied to a serial number, so that of a drive which the returning machine does not show stays valid. Voiding it would
+// keep the other machine's drive stored, waiting for an erase that cannot run.
+func (t Tenure) ListVoided(returned Sender, stored []reconcile.Device) (voided []reconcile.Device) {
+	cleaned := t.listCleanupsSince(returned.Machine)
+	for _, d := range stored {
+		serial := driveSerialOf(&d)
+		isOtherDrive := serial != "" && !slices.Contains(returned.Serials, formatSerial(sourceDrive, storedIDsOf(&d), serial))
+		if d.NeedsCleanup() && !isOtherDrive && slices.Contains(cleaned, d.UUID) {
+			voided = append(voided, d)
+		}
+	}
+	return voided
+}
+
+// RequireFirstCleanup makes the next census find the functions of a held card [Uncleaned]. A drive has no such state.
+func (r *Register) RequireFirstCleanup(d *reconcile.Device) {
+	if d.Type == arq.DeviceTypeNVMe {
+		return
+	}
+	for _, a := range ListAddresses(d) {
+		if f := r.find(a); f != nil {
+			f.FirstCleanup = CleanupDue
+		}
+	}
+}
+
+// ListRefused returns the rivals that were refused after a given time.
+func (t Tenure) ListRefused(after time.Time) (machines []Machine) {
+	for _, r := range t.Rivals {
+		if r.RefusedAt.After(after) {
+			machines = append(machines, r.Machine)
+		}
+	}
+	return machines
+}
+
+// FindMachine returns the holder or rival that an operator has named by its boot ID, DMI UUID or board serial number.
+func (t Tenure) FindMachine(id string) (Machine, error) {
+	isOther := func(m Machine) bool {
+		isNamed := strings.EqualFold(id, m.BootID) || strings.EqualFold(id, m.UUID) || id == m.Serial
+		return id == "" || !isNamed
+	}
+	found := slices.DeleteFunc(append(t.ListRefused(time.Time{}), t.Holder), isOther)
+	switch len(found) {
+	case 0:
+		return Machine{}, fmt.Errorf("no machine with the ID %q has asked for this name; start its cyborg-agent first", id)
+	case 1:
+		return found[0], nil
+	}
+	return Machine{}, fmt.Errorf("the ID %q fits %s; use an ID that only one of them has", id, joinMachines(found))
+}
+
+func joinMachines(machines []Machine) string {
+	texts := make([]string, len(machines))
+	for i, m := range machines {
+		texts[i] = m.String()
+	}
+	return strings.Join(texts, " and ")
+}
+
+// DescribeRefusal returns the problem of a machine that is refused. During a dispute, that includes the holder.
+func (t Tenure) DescribeRefusal(host string, m Machine) *RefusedError {
+	const rename = "stop its cyborg-agent and correct [DEFAULT] host and [agent] resource_provider_name"
+	id := m.ID()
+	if id == t.Holder.BootID && m.differsFrom(t.Holder.Board) {
+		id = Machine{Board: m.Board}.ID()
+	}
+	command := "`cyborg-manage host hand-over " + shellword.Quote(host) + " " + shellword.Quote(id) + "`"
+	if t.IsDisputed {
+		return &RefusedError{
+			Host:   host,
+			Detail: fmt.Sprintf("%s and another have both reported under this name, so all devices are withheld", m),
+			Remedy: "if it is not the machine that runs this host's servers, " + rename + "; if it is, run " + command,
+		}
+	}
+	return &RefusedError{
+		Host:   host,
+		Detail: fmt.Sprintf("%s is refused, because the name belongs to %s", m, t.Holder),
+		Remedy: "if the refused machine has a copied configuration, " + rename + "; if it replaces the other, run " + command,
+	}
+}

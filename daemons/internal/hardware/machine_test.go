@@ -1,0 +1,81 @@
+package hardware
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+func TestUnusualEvidenceOfAMachineGetsItsRuling(t *testing.T) {
+	t.Parallel()
+	const uuid, swapped = "00112233-4455-6677-8899-aabbccddeeff", "33221100-5544-7766-8899-aabbccddeeff"
+	tenure := Tenure{}.Apply(RulingFirst, Machine{Board: Board{UUID: uuid, Serial: "B1"}, BootID: "1"}, time.Time{}, "token")
+	for name, c := range map[string]struct {
+		machine Machine
+		want    Ruling
+	}{
+		"firmware swaps the byte order": {Machine{Board: Board{UUID: swapped}, BootID: "2"}, RulingReboot},
+		"equal UUID, other board":       {Machine{Board: Board{UUID: uuid, Serial: "B2"}, BootID: "2"}, RulingRefusal},
+		"clone of a running machine":    {Machine{Board: Board{UUID: "other"}, BootID: "1"}, RulingRefusal},
+		"container without root":        {Machine{BootID: "1", NodeName: "container"}, RulingHolder},
+		"container without a boot ID":   {Machine{Board: Board{UUID: uuid}}, RulingHolder},
+		"other board without a boot ID": {Machine{Board: Board{UUID: "other"}}, RulingRefusal},
+	} {
+		if got := tenure.Decide(Claim{Machine: c.machine, Token: "token"}); got != c.want {
+			t.Errorf("%s: the ruling is %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestManyRebootsAreAdmittedAndKeepTheTenureBounded(t *testing.T) {
+	t.Parallel()
+	tenure := Register{}.AssumeTenure()
+	for boot := range 2 * maxRemembered {
+		m := Machine{BootID: strconv.Itoa(boot)}
+		ruling := tenure.Decide(Claim{Machine: m, Token: tenure.Term.Token, IsHostInUse: true})
+		if !ruling.Admits() {
+			t.Fatalf("boot %d gets %s, want it admitted", boot, ruling)
+		}
+		tenure = tenure.Apply(ruling, m, time.Time{}, m.BootID)
+	}
+	if len(tenure.Superseded) != maxRemembered {
+		t.Errorf("%d boots are remembered, want %d", len(tenure.Superseded), maxRemembered)
+	}
+}
+
+func TestOnlyAUniqueSerialNumberOfACardOrDriveShowsANewMainboard(t *testing.T) {
+	t.Parallel()
+	own, other := Address{Bus: 1}, Address{Bus: 2}
+	stored := []reconcile.Device{{ControlPath: reconcile.ControlPath{Type: "PCI", Info: pci.CPIDInfo(pci.Address(own))}}}
+	card := pci.Identity{IDs: "10de:20b5", Serial: "s"}
+	withDSN := pci.Identity{IDs: card.IDs, DSN: "s"}
+	drive := pci.Identity{IDs: "144d:a80a", IsDrive: true, DriveSerial: "d"}
+	at := func(a Address, id pci.Identity) Registration {
+		return Registration{Entry: Entry{Address: a, Identity: id}}
+	}
+	for name, c := range map[string]struct {
+		registered []Registration
+		shown      pci.Identity
+		want       bool
+	}{
+		"stored card":             {[]Registration{at(own, card)}, card, true},
+		"card with two functions": {[]Registration{at(own, card), at(Address{Bus: 1, Function: 1}, card)}, card, true},
+		"parent of a stored VF":   {[]Registration{at(other, card), {Entry: Entry{Address: own, Parent: &other}}}, card, true},
+		"boot drive":              {[]Registration{at(other, drive)}, drive, true},
+		"built-in function":       {[]Registration{at(other, card)}, card, false},
+		"number of two cards":     {[]Registration{at(own, card), at(other, card)}, card, false},
+		"card that had left":      {[]Registration{{Entry: at(own, card).Entry, WasAbsent: true}}, card, false},
+		"other model":             {[]Registration{at(own, card)}, pci.Identity{IDs: "10de:20b7", Serial: "s"}, false},
+		"configuration space":     {[]Registration{at(own, withDSN)}, withDSN, true},
+		"other source":            {[]Registration{at(own, card)}, withDSN, false},
+		"no number":               {[]Registration{at(own, pci.Identity{IDs: card.IDs})}, pci.Identity{IDs: card.IDs}, false},
+	} {
+		census := Census{Functions: []Entry{{Address: Address{Bus: 9}, Identity: c.shown}}}
+		if got := (Register{Functions: c.registered}).RecognizesAny(census.ListSerials(), stored); got != c.want {
+			t.Errorf("%s: RecognizesAny() = %t, want %t", name, got, c.want)
+		}
+	}
+}
