@@ -44,7 +44,7 @@ func TestOptionsOf(t *testing.T) {
 			{Option: "device_spec", Text: `{"vendor_id": "10de"}`, Place: file + ":6"},
 		},
 		Places:      map[string]string{"[agent] enabled_drivers": file + ":4"},
-		NovaFiles:   []string{"/etc/nova/nova.conf", "/etc/nova/nova-compute.conf", "/etc/nova/nova.conf.d"},
+		MaxCleanups: 1, NovaFiles: []string{"/etc/nova/nova.conf", "/etc/nova/nova-compute.conf", "/etc/nova/nova.conf.d"},
 		ExcludeList: []string{"0000:01:00.0", "0000:02:00.0"}, ExcludePlaces: []string{file + ":8", file + ":8"},
 		MdevSpec: []pci.OptionValue{}, StateDir: "/var/lib/cyborg",
 		NVMe: nvmedriver.Config{DeviceSpec: []pci.OptionValue{}, Timeout: 15 * time.Minute, Folder: "/var/lib/cyborg/nvme"},

@@ -13,9 +13,9 @@ const (
 	// numberedPattern matches $1 and ${1...}, and captures the number.
 	numberedPattern = `\$(\d)|\$\{(\d+)`
 	// listPattern matches what can read any number of arguments: $@, $*, $#, ${!i}, a for loop without "in", and some words.
-	listPattern = `\$\{?[@*#]|\$\{!|\bfor\s+\w+\s*(;|\n|\sdo\b)|\b(shift|getopts|eval|BASH_ARGV)\b|\$\{?argv`
-	// sourcePattern matches the inclusion of another file, which sees the same parameters.
-	sourcePattern = `(^|[\s;&|(])(\.|source)\s`
+	listPattern = `\$\{?[@*#]|\$\{!|\bfor\s+\w+\s*(;|\n|\sdo\b)|\b(shift|getopts|BASH_ARGV)\b|\$\{?argv`
+	// hiddenCodePattern matches eval and the inclusion of a file. Such code sees the same parameters.
+	hiddenCodePattern = `(^|[\s;&|(])(\.|source|eval)\s`
 	// functionPattern matches the definition of a function, whose numbered parameters are its own.
 	functionPattern = `\w\s*\(\s*\)|\bfunction\s`
 	// joinedPattern matches "$0" "$@", with which a script restores its first argument.
@@ -80,11 +80,14 @@ func analyzeScript(script string) parameterUse {
 }
 
 func findParameters(script string) parameterUse {
-	use := parameterUse{readsList: regexp.MustCompile(listPattern + "|" + sourcePattern).MatchString(script)}
+	use := parameterUse{readsList: regexp.MustCompile(listPattern).MatchString(script)}
 	for _, match := range regexp.MustCompile(numberedPattern).FindAllStringSubmatch(script, -1) {
 		number, _ := strconv.Atoi(match[1] + match[2]) // an overflow gives the largest value
 		use.readsZero = use.readsZero || number == 0
 		use.highest = max(use.highest, number)
+	}
+	if !use.readsAny() {
+		use.readsList = regexp.MustCompile(hiddenCodePattern).MatchString(script)
 	}
 	return use
 }

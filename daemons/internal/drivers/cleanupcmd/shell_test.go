@@ -52,7 +52,7 @@ func TestInlineScriptCleansEveryCardHoweverItReadsThem(t *testing.T) {
 		`echo "$@"`, `echo $*`, `for a do echo $a; done`, `while [ -n "$1" ]; do echo $1; shift; done`, `echo $1`, `echo $1 $2 $3`,
 		`echo $0`, `echo "${0}"`, `echo "$0" "$@"`, `for a in $0 $*; do echo $a; done`, `f() { echo $1; }; f $0`,
 		`: "$0 starts"; for a; do echo $a; done`, `: "$0 $*"; for a; do echo $a; done`, `echo "$@" | awk '{print $0}'`,
-		`: $0; . ` + included,
+		`. ` + included, `: $0; . ` + included, `. /dev/null; echo $0`, `eval echo $0`,
 	} {
 		expectCleaned(t, []string{"/bin/sh", "-c", script}, "a")
 		expectCleaned(t, []string{"/bin/sh", "-c", script}, "a", "b")
