@@ -89,11 +89,7 @@ func TestInteropOnePeriodRepairsWhatThePreviousReleaseRepairs(t *testing.T) {
 	old, next := startSite(t, stack, programs, previous), startSite(t, stack, programs, current)
 	for _, d := range listDamages() {
 		next.awaitQuietPeriod()
-		for range 2 {
-			if old.runPeriod() {
-				t.Fatal("a period with the previous release sent no report")
-			}
-		}
+		old.awaitQuietPeriod()
 		d.apply(old)
 		d.apply(next)
 		damaged := old.describe()
@@ -109,7 +105,7 @@ func TestInteropOnePeriodRepairsWhatThePreviousReleaseRepairs(t *testing.T) {
 	}
 	for line := range strings.Lines(old.agentLog.String() + old.read("log")) {
 		if strings.Contains(line, "check_in") || strings.Contains(line, "check-in") || strings.Contains(line, "HostFact") {
-			t.Errorf("a refused check-in is logged: %s", line)
+			t.Errorf("a check-in or host fact fails with the previous release: %s", line)
 		}
 	}
 }

@@ -133,7 +133,8 @@ func fpgaProvider() string { return reconcile.ProviderUUID(fpgaHost + "_FakeDevi
 func (d *deployment) plugGPU() string {
 	address := fmt.Sprintf("0000:%02x:00.0", len(d.gpus)+1)
 	d.gpus = append(d.gpus, providerAt(address))
-	d.plug(address + "  10de  25b6  030200  vfio-pci  0")
+	// The previous release reads only the attribute, which differs from the PCIe serial number as it does under amdgpu.
+	d.plug(fmt.Sprintf("%s  10de  25b6  030200  vfio-pci  0  dsn=%02x serial=board%[2]d", address, len(d.gpus)))
 	return providerAt(address)
 }
 
