@@ -28,7 +28,8 @@ type censusState struct {
 	// its inspection does not insist on fullDigest.
 	isResent bool
 	// mismatches holds the conductor's last answer. While there are any, every report sends a census.
-	mismatches []hardware.Mismatch
+	mismatches   []hardware.Mismatch
+	renumberings hardware.Renumberings
 }
 
 // errStaleCensus means that the conductor does not have the census that the agent last sent.
@@ -59,6 +60,7 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	if isSent && len(state.mismatches) == 0 {
 		return nil
 	}
+	census.Definitions = a.guests.ListWriteTimes() // before TakenAt, which none of them may follow
 	census.TakenAt = time.Now().UTC()
 	census.BootedAt = a.readBootTime()
 	selections := a.listSelections(ctx)
@@ -143,7 +145,8 @@ func (a *Agent) readCensusResult(ctx context.Context) error {
 		a.log.Warn("PCI addresses have changed and some devices are withheld; run cyborg-manage host show", "first", result.Mismatches[0].String())
 	}
 	a.census.mismatches = result.Mismatches
-	a.guests.SetRenumberings(result.Renumberings)
+	a.guests.SetRenumberings(result.Renumberings, a.readBootTime())
+	a.census.renumberings = result.Renumberings
 	return nil
 }
 

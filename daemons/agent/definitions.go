@@ -50,7 +50,7 @@ func (a *Agent) saveInspection(ctx context.Context, in hardware.Inspection) erro
 			return err
 		}
 		sent := in.Definitions
-		in.Definitions = a.guests.ReadDefinitions()
+		in.Definitions, in.Unreadable = a.guests.Inspect()
 		if !hasLostDefinition(sent, in.Definitions) {
 			break
 		}

@@ -54,7 +54,7 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	if !a.census.isResent {
 		in.FullCensus = a.census.fullDigest
 	}
-	in.Definitions = a.guests.ReadDefinitions()
+	in.Definitions, in.Unreadable = a.guests.Inspect()
 	a.logNewFindings(in.Findings)
 	return &in, nil
 }

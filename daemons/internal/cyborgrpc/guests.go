@@ -19,6 +19,10 @@ type ListGuestsArgs struct {
 type Guest struct {
 	Instance string   `json:"instance_uuid"`
 	Devices  []string `json:"devices"` // PCI addresses, and UUIDs of mediated devices
+	// IsCertain means that no renumbering can have changed what the addresses mean. Older agents never set it.
+	IsCertain bool `json:"certain,omitempty"`
+	// Alternatives holds what Devices would be if the definition had another date.
+	Alternatives [][]string `json:"alternatives,omitempty"`
 	// Problem, if set, says why some definitions are missing. The other fields are then empty.
 	Problem string `json:"problem,omitempty"`
 }

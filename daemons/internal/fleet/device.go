@@ -115,7 +115,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 			r.Detail = "conflicts with " + cause.Blocker.String()
 		}
 	case reconcile.CauseGuest:
-		return guestReason(cause.Blocker)
+		return guestReason(cause.Blocker, b.host.Hardware.IsUncertainGuest(cause.Blocker.Instance))
 	case reconcile.CauseOrphan:
 		r.Detail = "an ARQ holds a unit that Placement does not allocate to its instance"
 		r.Remedy = "find it with `cyborg-manage arq list --orphaned`; if the instance is gone, run `cyborg-manage arq release ARQ`"

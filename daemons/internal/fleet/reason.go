@@ -86,11 +86,18 @@ func formatCommand(command, argument string, flags ...string) string {
 }
 
 // guestReason describes a function that a guest has without an ARQ.
-func guestReason(b *reconcile.Blocker) Reason {
+func guestReason(b *reconcile.Blocker, isUncertain bool) Reason {
 	guest := shellword.Quote(cmp.Or(b.Guest.Name, b.Instance))
 	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", guest, b.Instance, b.Address)
 	if b.Conflict != pci.ConflictFunction {
 		detail += " (" + string(b.Conflict) + ")"
+	}
+	if isUncertain {
+		return Reason{
+			CodeGuest, detail + ", unless its definition has outdated PCI addresses",
+			"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`, and hard-reboot the server once it has its ARQs, " +
+				"which rewrites the definition; otherwise stop the guest and run `virsh undefine --keep-nvram " + guest + "` on the host",
+		}
 	}
 	return Reason{
 		CodeGuest, detail,

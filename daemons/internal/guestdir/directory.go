@@ -26,46 +26,99 @@ const maxDomainSize = 16 << 20
 // domain is one of libvirt's persistent guest definitions.
 type domain struct {
 	hardware.Definition
-	devices []string // all PCI addresses, and the UUIDs of mediated devices
+	devices   []string // all PCI addresses as written, and the UUIDs of mediated devices
+	isCertain bool     // unlike !IsUncertain, false until the renumberings are known
 }
 
 // Directory holds libvirt's persistent guest definitions. It is safe for concurrent use.
 type Directory struct {
-	path         string // "" if there is none
-	renumberings atomic.Pointer[hardware.Renumberings]
+	path    string // "" if there is none
+	history atomic.Pointer[history]
 }
 
 // New returns the directory at path, without reading it. An empty path has no definitions.
 func New(path string) *Directory { return &Directory{path: path} }
 
-// SetRenumberings makes older definitions name the functions that had their addresses when they were written.
-func (g *Directory) SetRenumberings(r hardware.Renumberings) { g.renumberings.Store(&r) }
-
-// translate replaces the addresses of a definition by the current ones.
-func (g *Directory) translate(d *domain) {
-	renumberings := g.renumberings.Load()
-	if renumberings == nil {
-		return
-	}
-	for i, written := range d.Addresses {
-		d.Addresses[i] = renumberings.Translate(written, d.WrittenAt)
-	}
-	for i, text := range d.devices {
-		if written, err := pci.ParseAddress(text); err == nil {
-			d.devices[i] = renumberings.Translate(hardware.Address(written), d.WrittenAt).String()
-		}
-	}
+// history is what can have changed the meaning of an address.
+type history struct {
+	renumberings hardware.Renumberings
+	bootedAt     time.Time // zero if unknown
 }
 
+// SetRenumberings makes older definitions name the functions that had their addresses when they were written. bootedAt is the
+// time of the host's boot, or zero.
+func (g *Directory) SetRenumberings(r hardware.Renumberings, bootedAt time.Time) {
+	g.history.Store(&history{renumberings: r, bootedAt: bootedAt})
+}
+
+// translate replaces the addresses of a definition by the current ones, and says how certain they are.
+func (g *Directory) translate(d *domain) {
+	h := g.history.Load()
+	if h == nil {
+		return
+	}
+	readings := h.renumberings.ListReadings(d.Addresses, d.WrittenAt)
+	d.Addresses = readings[0]
+	d.Alternatives = readings[1:]
+	isOutsideBoot := d.WrittenAt.Before(h.bootedAt) || d.WrittenAt.After(time.Now())
+	mayPredateBoot := !h.bootedAt.IsZero() && isOutsideBoot
+	d.IsUncertain = len(d.Alternatives) > 0 || mayPredateBoot
+	d.isCertain = !d.IsUncertain
+}
+
+// listDevices returns the devices of a definition with the addresses of one reading.
+func (d *domain) listDevices(reading []hardware.Address) []string {
+	devices := slices.Clone(d.devices)
+	for i, text := range devices {
+		if _, err := pci.ParseAddress(text); err == nil && len(reading) > 0 {
+			devices[i] = reading[0].String()
+			reading = reading[1:]
+		}
+	}
+	return devices
+}
+
+// unreadableError is the failure to read a definition, or all of them.
+type unreadableError struct {
+	name string // as in [hardware.Inspection.Unreadable]
+	error
+}
+
+func (e *unreadableError) Unwrap() error { return e.error }
+
 // ReadDefinitions returns the readable definitions that have PCI functions.
-func (g *Directory) ReadDefinitions() (definitions []hardware.Definition) {
-	domains, _ := g.readDomains(time.Time{}) // what cannot be read is no evidence of a guest; audit --ask-hosts names it
+func (g *Directory) ReadDefinitions() []hardware.Definition {
+	definitions, _ := g.Inspect()
+	return definitions
+}
+
+// Inspect is like [Directory.ReadDefinitions], but also returns the value of [hardware.Inspection.Unreadable].
+func (g *Directory) Inspect() (definitions []hardware.Definition, unreadable []string) {
+	domains, problems := g.readDomains(time.Time{})
 	for _, d := range domains {
 		if len(d.Addresses) > 0 {
 			definitions = append(definitions, d.Definition)
 		}
 	}
-	return definitions
+	for _, problem := range problems {
+		if failure, ok := errors.AsType[*unreadableError](problem); ok {
+			unreadable = append(unreadable, failure.name)
+		}
+	}
+	return definitions, unreadable
+}
+
+// ListWriteTimes returns the value of [hardware.Census.Definitions].
+func (g *Directory) ListWriteTimes() []time.Time {
+	definitions, unreadable := g.Inspect()
+	if g.path == "" || len(unreadable) > 0 {
+		return nil
+	}
+	times := []time.Time{}
+	for _, d := range definitions {
+		times = append(times, d.WrittenAt)
+	}
+	return times
 }
 
 // readDomains skips the definitions that were last written before since, and returns nothing without a directory. One bad
@@ -73,7 +126,7 @@ func (g *Directory) ReadDefinitions() (definitions []hardware.Definition) {
 func (g *Directory) readDomains(since time.Time) (domains []domain, problems []error) {
 	files, err := os.ReadDir(g.path)
 	if err != nil && g.path != "" {
-		return nil, []error{fmt.Errorf("read [agent] libvirt_guest_dir: %w", err)}
+		return nil, []error{&unreadableError{hardware.AllDefinitions, fmt.Errorf("read [agent] libvirt_guest_dir: %w", err)}}
 	}
 	for _, file := range files {
 		path := filepath.Join(g.path, file.Name())
@@ -89,7 +142,8 @@ func (g *Directory) readDomains(since time.Time) (domains []domain, problems []e
 			d, err = readDomain(path, info)
 		}
 		if err != nil {
-			problems = append(problems, fmt.Errorf("read guest definition %s: %w", path, err))
+			name := strings.TrimSuffix(file.Name(), ".xml")
+			problems = append(problems, &unreadableError{name, fmt.Errorf("read guest definition %s: %w", path, err)})
 			continue
 		}
 		g.translate(&d)
@@ -169,7 +223,11 @@ func (g *Directory) ListGuests(since time.Time) []cyborgrpc.Guest {
 	guests := []cyborgrpc.Guest{}
 	domains, problems := g.readDomains(since)
 	for _, d := range domains {
-		guests = append(guests, cyborgrpc.Guest{Instance: d.Instance, Devices: d.devices})
+		guest := cyborgrpc.Guest{Instance: d.Instance, Devices: d.listDevices(d.Addresses), IsCertain: d.isCertain}
+		for _, reading := range d.Alternatives {
+			guest.Alternatives = append(guest.Alternatives, d.listDevices(reading))
+		}
+		guests = append(guests, guest)
 	}
 	for _, problem := range problems {
 		guests = append(guests, cyborgrpc.Guest{Problem: problem.Error()})
@@ -179,12 +237,12 @@ func (g *Directory) ListGuests(since time.Time) []cyborgrpc.Guest {
 
 // FindGuest returns the instance that has been defined with a PCI function since a given time, or "" unless there is
 // exactly one. An unreadable definition may have the function too. Older definitions are ignored, because that of a
-// deleted or evacuated server stays while nova-compute is down.
+// deleted or evacuated server stays while nova-compute is down. A definition with several readings names no owner.
 func (g *Directory) FindGuest(address pci.Address, since time.Time) string {
 	guests := slices.DeleteFunc(g.ListGuests(since), func(guest cyborgrpc.Guest) bool {
 		return guest.Problem == "" && !slices.Contains(guest.Devices, address.String())
 	})
-	if len(guests) != 1 {
+	if len(guests) != 1 || len(guests[0].Alternatives) > 0 {
 		return ""
 	}
 	return guests[0].Instance

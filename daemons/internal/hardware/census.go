@@ -22,6 +22,8 @@ type Census struct {
 	BootedAt  time.Time `json:"booted_at,omitzero"` // by the host's clock; zero if unknown
 	TakenAt   time.Time `json:"taken_at"`           // by the host's clock
 	Functions []Entry   `json:"functions"`
+	// Definitions holds the modification times of the guests' definitions. It is nil unless all could be read.
+	Definitions []time.Time `json:"definitions,omitzero"`
 }
 
 // Entry is one function of a [Census].
@@ -99,17 +101,9 @@ type CensusResult struct {
 type Renumbering struct {
 	At    time.Time `json:"at"` // by the host's clock
 	Moves Moves     `json:"moves"`
+	// Earlier holds the modification times of the definitions that have the former addresses. It is nil if they are unknown.
+	Earlier []time.Time `json:"earlier,omitzero"`
 }
 
 // Renumberings holds a host's last renumberings, oldest first.
 type Renumberings []Renumbering
-
-// Translate returns the current address of the function that had an address at a given time.
-func (all Renumberings) Translate(a Address, at time.Time) Address {
-	for _, r := range all {
-		if at.Before(r.At) {
-			a = r.Moves.Apply(a)
-		}
-	}
-	return a
-}

@@ -14,6 +14,11 @@ type Definition struct {
 	Name      string    `json:"name"`
 	WrittenAt time.Time `json:"written_at"` // modification time of the file, by the host's clock
 	Addresses []Address `json:"addresses"`
+	// Alternatives holds what Addresses would be if WrittenAt misled; see [Renumberings.ListReadings].
+	Alternatives [][]Address `json:"alternatives,omitempty"`
+	// IsUncertain means that there are alternatives, or that the host has booted since, perhaps with a renumbering that the
+	// database has lost.
+	IsUncertain bool `json:"uncertain,omitempty"`
 }
 
 // Guest is a defined guest, with the functions for which it had no ARQ when its definition was read.
@@ -21,6 +26,8 @@ type Guest struct {
 	Instance  string    `json:"instance_uuid"`
 	Name      string    `json:"name"`
 	Functions []Address `json:"functions"`
+	// IsUncertain is that of the [Definition].
+	IsUncertain bool `json:"uncertain,omitempty"`
 }
 
 // FindGuests returns the guests of an inspection that have functions without an ARQ. held has the functions that each
@@ -30,9 +37,10 @@ type Guest struct {
 // deletes the ARQs. A delete therefore frees them at once. If the definition outlasts the ARQs, the next inspection finds it.
 func (in Inspection) FindGuests(held map[string][]Address) (guests []Guest) {
 	for _, d := range in.Definitions {
-		guest := Guest{Instance: d.Instance, Name: d.Name}
-		for _, function := range d.Addresses {
-			if !slices.Contains(held[d.Instance], function) {
+		guest := Guest{Instance: d.Instance, Name: d.Name, IsUncertain: d.IsUncertain}
+		isHeld := func(a Address) bool { return slices.Contains(held[d.Instance], a) }
+		for _, function := range ChooseReading(d.Addresses, d.Alternatives, isHeld) {
+			if !isHeld(function) {
 				guest.Functions = append(guest.Functions, function)
 			}
 		}
@@ -41,6 +49,26 @@ func (in Inspection) FindGuests(held map[string][]Address) (guests []Guest) {
 		}
 	}
 	return guests
+}
+
+// AllDefinitions in [Inspection.Unreadable] means that the directory could not be read.
+const AllDefinitions = "/"
+
+// ListUnreadGuests returns those of the former guests whose definitions could not be read, and which therefore still count.
+func (in Inspection) ListUnreadGuests(former []Guest) (guests []Guest) {
+	for _, g := range former {
+		isOwnFile := func(name string) bool { return name == AllDefinitions || name == g.Name || name == g.Instance }
+		wasRead := slices.ContainsFunc(in.Definitions, func(d Definition) bool { return d.Instance == g.Instance })
+		if !wasRead && slices.ContainsFunc(in.Unreadable, isOwnFile) {
+			guests = append(guests, g)
+		}
+	}
+	return guests
+}
+
+// IsUncertainGuest reports whether the definition of a guest without an ARQ may mean other functions.
+func (s Status) IsUncertainGuest(instance string) bool {
+	return slices.ContainsFunc(s.Guests, func(g Guest) bool { return g.Instance == instance && g.IsUncertain })
 }
 
 // RestrictsBinds reports whether the status can make a function unbindable.

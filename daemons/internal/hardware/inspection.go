@@ -16,6 +16,8 @@ type Inspection struct {
 	Findings  []Finding  `json:"findings,omitempty"`
 	// Definitions lists the guests that are defined with PCI functions.
 	Definitions []Definition `json:"definitions,omitempty"`
+	// Unreadable lists the definitions that could not be read, by file name without its extension, or has [AllDefinitions].
+	Unreadable []string `json:"unreadable_definitions,omitempty"`
 }
 
 // Function is a PCI function of a host.

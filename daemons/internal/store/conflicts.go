@@ -82,10 +82,13 @@ func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []str
 // and would block each other.
 func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []string) error {
 	for _, host := range hosts {
-		h, usage, err := t.readUsageWithUnusable(ctx, host)
+		h, _, err := t.readUsageWithUnusable(ctx, host)
 		if err != nil {
 			return err
 		}
+		// The evidence for a restoration outranks another guest's uncertain definition.
+		h.Guests = slices.DeleteFunc(h.Guests, func(g reconcile.Guest) bool { return h.Hardware.IsUncertainGuest(g.Instance) })
+		usage := reconcile.NewUsage(&h.HostFacts)
 		isNew := func(holder reconcile.Holder) bool {
 			return holder.Instance == r.InstanceUUID && !slices.ContainsFunc(r.Current, func(q arq.Request) bool { return q.UUID == holder.ARQ })
 		}

@@ -110,7 +110,7 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 			return err
 		}
 		next = former.Update(in, inventory.Devices, time.Now().UTC().Truncate(time.Second))
-		next.Guests = in.FindGuests(held)
+		next.Guests = append(in.FindGuests(held), in.ListUnreadGuests(former.Guests)...)
 		if next.RestrictsBinds() { // binds and reports skip their checks on a host without a topology
 			if err := t.createTopology(ctx, host); err != nil {
 				return err

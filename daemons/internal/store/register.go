@@ -55,6 +55,7 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 			register = hardware.RebuildRegister(census, inventory.Devices, former)
 		}
 		outcome = register.Follow(census, inventory.Devices, former.WithoutDispute())
+		outcome.DateDefinitions(census)
 		if err := t.moveDevices(ctx, host, inventory.Devices, register, &outcome); err != nil {
 			return err
 		}

@@ -42,7 +42,7 @@ func (l *agentLink) close() {
 
 // askHost waits for a silent agent only once. An agent that answers is asked again, because its view changes.
 func (l *agentLink) askHost(ctx context.Context, host string) (instances.HostView, error) {
-	view := instances.HostView{Guests: map[string][]string{}, Owners: map[string]string{}}
+	view := instances.HostView{Guests: map[string][]string{}, Uncertain: map[string][][]string{}, Owners: map[string]string{}}
 	plane, err := l.connect()
 	if _, isSilent := l.silent.Load(host); isSilent || err != nil {
 		return view, cmp.Or(err, context.DeadlineExceeded)
@@ -61,6 +61,9 @@ func (l *agentLink) askHost(ctx context.Context, host string) (instances.HostVie
 	}
 	err = cmp.Or(drivesErr, guestsErr)
 	for _, g := range guests {
+		if !g.IsCertain {
+			view.Uncertain[g.Instance] = g.Alternatives
+		}
 		if view.Guests[g.Instance] = g.Devices; g.Problem != "" {
 			err = errors.Join(err, errors.New(g.Problem))
 		}

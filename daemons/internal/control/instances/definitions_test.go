@@ -98,7 +98,12 @@ func TestDefinitionWithholdsCardOnHostWithoutConflicts(t *testing.T) {
 		c.Must(errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)))
 		h.StartAgent()
 		c.Pass(reportTime)
-		wantFree(c, "with an unreadable directory", 1, card)
+		wantFree(c, "with an unreadable directory", 0, card)
+
+		h.Hardware.Config += "[agent]\nlibvirt_guest_dir =\n"
+		h.StartAgent()
+		c.Pass(reportTime)
+		wantFree(c, "without a directory", 1, card)
 	})
 }
 

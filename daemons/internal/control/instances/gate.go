@@ -75,7 +75,7 @@ func (r ruling) describe(device string) string {
 	case r.reason == erasepolicy.WaitForIdentity, r.reason == erasepolicy.WaitForInspection:
 		return text + "; follow the advice of cyborg-manage host show"
 	case r.reason == erasepolicy.WaitForDefinition:
-		return text + "; save that guest's data, then remove the guest from the device's host"
+		return text + "; save that guest's data, then remove the guest from the device's host, or hard-reboot it if its ARQs name other devices"
 	case r.reason == erasepolicy.WaitForOtherDevice:
 		return waiting + fmt.Sprintf("its ARQ %s holds the same drive as device %s of host %s; delete that ARQ first",
 			r.held.ARQUUID, r.held.DeviceUUID, r.held.Hostname)

@@ -14,6 +14,8 @@ import (
 type HostView struct {
 	// Guests holds the PCI addresses and mdev UUIDs in each guest's definition, by lower-case instance UUID.
 	Guests map[string][]string
+	// Uncertain has a key for each definition whose addresses may mean other functions, with its other readings, if any.
+	Uncertain map[string][][]string
 	// Owners holds the instance whose data is on each NVMe drive, by device UUID. It is "" if none is recorded.
 	Owners map[string]string
 }
@@ -38,6 +40,7 @@ type clues struct {
 	owners   map[string]string  // as in [HostView]
 	profile  store.Profile      // of the flavor; zero if it requests none
 	profiles []store.Profile
+	dispute  error // why only the operator can name the devices, or nil
 }
 
 // share is the part of a deployable that a server holds.
@@ -59,6 +62,9 @@ func refuse(format string, args ...any) error {
 // identify returns a bind record for every handle of the server. It fails unless the evidence leaves no choice that could
 // affect another server.
 func (c clues) identify() ([]store.BindRecord, error) {
+	if c.dispute != nil {
+		return nil, c.dispute
+	}
 	// If the named devices are all that the flavor asks for, any other allocation is left over from an earlier attempt.
 	if found, err := c.identifyFrom(false); err == nil && len(found) > 0 && len(c.named) > 0 {
 		return found, nil
@@ -257,7 +263,7 @@ func (c clues) mayUse(p *reconcile.Deployable, hasProfile bool) bool {
 		return false
 	case units > 0:
 		return units < p.NumAccelerators
-	case slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool { return slices.ContainsFunc(c.named, namesHandle(h)) }):
+	case hasNamedHandle(p, c.named):
 		return true
 	case len(c.units) > 0:
 		return false

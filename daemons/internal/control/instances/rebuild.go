@@ -52,6 +52,9 @@ func (r *restoration) rebuild(ctx context.Context) error {
 		r.plan.Devices[i].InstanceUUID, r.plan.Devices[i].Hostname = r.server.ID, r.Host
 	}
 	r.plan.Observed = true
+	if err := r.readPlannedOwners(ctx, facts.Devices); err != nil {
+		return err
+	}
 	return r.findStaleHolders(ctx, facts)
 }
 
@@ -68,17 +71,18 @@ func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Devi
 	if i := slices.IndexFunc(c.profiles, func(p store.Profile) bool { return p.Name == r.server.Flavor.Profile() }); i >= 0 {
 		c.profile = c.profiles[i]
 	}
-	view, err := r.AskHost(ctx, r.Host)
+	r.view, err = r.AskHost(ctx, r.Host)
 	if err != nil {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the agent of %s gave no complete answer: %v", r.Host, err))
 	}
-	c.named, c.owners = append(c.named, view.Guests[c.instance]...), view.Owners
+	c.owners = r.view.Owners
 	for _, q := range filterBound(r.plan.Current) {
 		if !r.record.isOutdated && q.Handle != nil && hasProvider(r.tree, q.DeviceRPUUID) {
 			c.named = append(c.named, q.Handle.UUID)
 		}
 	}
-	return c, nil
+	err = r.addDefinition(ctx, &c)
+	return c, err
 }
 
 func listHandles(devices []reconcile.Device) (handles []*reconcile.Handle) {
@@ -114,6 +118,7 @@ func (r *restoration) findStaleHolders(ctx context.Context, facts *reconcile.Hos
 		if !slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID }) {
 			continue
 		}
+		r.planned = append(r.planned, *h)
 		for next := h; next != nil; {
 			if err := evict(next); err != nil {
 				return err
@@ -141,7 +146,7 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 	case decision.IsProven(), decision == arq.KeepOnHost && !strings.EqualFold(other.Host, r.Host):
 		return nil
 	case decision == arq.KeepOnHost:
-		if rec, err := r.readRecord(ctx, other.Server, r.tree); err != nil || rec.isOutdated {
+		if rec, err := r.readRecord(ctx, other.Server, r.tree); err != nil || rec.isOutdated || r.isOverruled(instance, rec) {
 			return err
 		}
 		return refuse("server %s on the same host has one of its devices, or a conflicting one", instance)

@@ -57,6 +57,10 @@ type restoration struct {
 	record  record
 	plan    store.Restoration
 	exposed []*reconcile.Device
+	// Only rebuild sets the remaining fields.
+	view          HostView
+	planned       []reconcile.Handle // the attach handles of plan
+	plannedOwners []string           // the instances whose data is on their devices
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a

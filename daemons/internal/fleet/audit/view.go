@@ -108,6 +108,7 @@ func (a *auditor) listUnboundGuests(ctx context.Context, v *hostView, f *reconci
 	if err != nil {
 		a.unasked.Store(v.host, err)
 	}
+	seen = seen.ChooseReadings(f)
 	for _, p := range v.providers {
 		for _, h := range p.Handles {
 			for _, id := range seen.ListUsers(h) {

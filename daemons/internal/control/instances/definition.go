@@ -1,0 +1,170 @@
+package instances
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// ChooseReadings returns a view in which each uncertain definition has the reading that its instance's ARQs confirm.
+func (v HostView) ChooseReadings(f *reconcile.HostFacts) HostView {
+	handles := listHandles(f.Devices)
+	v.Guests = maps.Clone(v.Guests)
+	for instance, alternatives := range v.Uncertain {
+		isInstance := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, instance) }
+		isBound := func(name string) bool {
+			return slices.ContainsFunc(handles, func(h *reconcile.Handle) bool {
+				return slices.ContainsFunc(f.Holders[h.ID], isInstance) && namesHandle(*h)(name)
+			})
+		}
+		v.Guests[instance] = hardware.ChooseReading(v.Guests[instance], alternatives, isBound)
+	}
+	return v
+}
+
+// addDefinition adds the devices in the server's definition to the clues. The addresses of an uncertain definition count only
+// if the operator names none and the other evidence agrees. If it disagrees, addDefinition sets c.dispute.
+func (r *restoration) addDefinition(ctx context.Context, c *clues) error {
+	defined := r.view.Guests[c.instance]
+	alternatives, isUncertain := r.view.Uncertain[c.instance]
+	withAddresses := slices.Concat(c.named, defined)
+	withoutAddresses := slices.Concat(c.named, slices.DeleteFunc(slices.Clone(defined), isAddress))
+	switch {
+	case !isUncertain, !slices.ContainsFunc(defined, isAddress):
+		c.named = withAddresses
+		return nil
+	case len(r.Devices) > 0:
+		c.named = withoutAddresses
+		return nil
+	}
+	claims, err := r.listClaims(ctx, c, defined)
+	if err != nil {
+		return err
+	}
+	c.named = withAddresses
+	if reason := findDispute(claims, len(alternatives) > 0); reason != "" {
+		c.named = withoutAddresses
+		c.dispute = refuse("the PCI addresses in its libvirt definition may be outdated, and %s", reason)
+	}
+	return nil
+}
+
+func isAddress(name string) bool {
+	_, err := pci.ParseAddress(name)
+	return err == nil
+}
+
+// claim is the evidence that ties one deployable with PCI functions to a server.
+type claim struct {
+	name                            string
+	isDefined, isAllocated, isBound bool
+	// isOwned and hasOtherOwner say whose data the agent has recorded. At most one is set.
+	isOwned, hasOtherOwner bool
+}
+
+func (r *restoration) listClaims(ctx context.Context, c *clues, defined []string) (claims []claim, err error) {
+	for i := range c.devices {
+		d := &c.devices[i]
+		owners, err := r.listOwners(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		isOwned := slices.Contains(owners, c.instance)
+		for _, p := range d.Deployables {
+			if !slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool { return h.Type == arq.HandlePCI }) {
+				continue
+			}
+			claims = append(claims, claim{
+				name: p.Name, isDefined: hasNamedHandle(&p, defined), isAllocated: c.units[p.Provider()] > 0, isBound: hasNamedHandle(&p, c.named),
+				isOwned: isOwned, hasOtherOwner: len(owners) > 0 && !isOwned,
+			})
+		}
+	}
+	return claims, nil
+}
+
+func hasNamedHandle(p *reconcile.Deployable, names []string) bool {
+	return slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool { return slices.ContainsFunc(names, namesHandle(h)) })
+}
+
+// listOwners returns the instances whose data the agent has recorded on a device. It omits those without an ARQ, which the agent
+// may have taken from a definition.
+func (r *restoration) listOwners(ctx context.Context, d *reconcile.Device) (instances []string, err error) {
+	if owner := r.view.Owners[d.UUID]; owner != "" {
+		return []string{owner}, nil
+	}
+	if !d.NeedsCleanup() || d.Type == arq.DeviceTypeNVMe {
+		return nil, nil
+	}
+	owners, err := r.Store.DataOwners(ctx, d.UUID)
+	for _, o := range owners {
+		if o.Instance != "" && o.ARQ != "" {
+			instances = append(instances, strings.ToLower(o.Instance))
+		}
+	}
+	return instances, err
+}
+
+// findDispute returns why an uncertain definition cannot decide a server's devices, or "". Nothing may contradict it, and if it
+// has other readings, something must confirm it. The allocation does not decide either: it follows a renumbering only for a
+// server that the database knows.
+func findDispute(claims []claim, hasOtherReadings bool) string {
+	for _, c := range claims {
+		switch {
+		case c.isDefined:
+		case c.isBound:
+			return "it has an ARQ for " + c.name + ", which the definition lacks"
+		case c.isOwned:
+			return "its agent has recorded its data on " + c.name + ", which the definition lacks"
+		case c.isAllocated:
+			return "Placement gives it " + c.name + ", which the definition lacks"
+		}
+	}
+	for _, c := range claims {
+		isConfirmed := c.isBound || c.isOwned || c.isAllocated
+		switch {
+		case !c.isDefined:
+		case c.hasOtherOwner:
+			return c.name + " holds the data of another instance"
+		case hasOtherReadings && !isConfirmed:
+			return "nothing confirms that it has " + c.name
+		}
+	}
+	return ""
+}
+
+// isOverruled reports whether the operator's --device outranks another server's allocation of the planned devices. That is so
+// if a renumbering may have left both allocations behind: the other server has no record, both definitions agree with the
+// operator, and no recorded owner objects. Two servers whose cards have swapped addresses could otherwise never be restored.
+func (r *restoration) isOverruled(other string, rec record) bool {
+	other = strings.ToLower(other)
+	hasMoved := len(r.view.Uncertain[other]) > 0
+	if len(r.Devices) == 0 || len(rec.devices) > 0 || !hasMoved || slices.Contains(r.plannedOwners, other) {
+		return false
+	}
+	planned := &reconcile.Deployable{Handles: r.planned}
+	return hasNamedHandle(planned, r.view.Guests[strings.ToLower(r.server.ID)]) && !hasNamedHandle(planned, r.view.Guests[other])
+}
+
+// readPlannedOwners sets r.plannedOwners, if the operator has named devices.
+func (r *restoration) readPlannedOwners(ctx context.Context, devices []reconcile.Device) error {
+	for i := range devices {
+		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.DeviceUUID == devices[i].UUID })
+		if !isPlanned || len(r.Devices) == 0 {
+			continue
+		}
+		owners, err := r.listOwners(ctx, &devices[i])
+		if err != nil {
+			return err
+		}
+		r.plannedOwners = append(r.plannedOwners, owners...)
+	}
+	return nil
+}
