@@ -179,10 +179,10 @@ packages:
   # cyborg-agent: setup, provider name lookup, readiness and sub-commands. Out of scope: a database driver.
   daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/cli,
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
-    daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/hardware,
-    daemons/internal/guestdir, daemons/internal/inventory, daemons/internal/messaging, internal/busscan,
-    daemons/internal/openstack/glance, daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, nvme,
-    nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
+    daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/guestdir,
+    daemons/internal/hardware, daemons/internal/inventory, daemons/internal/messaging, daemons/internal/openstack/glance,
+    daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, internal/busscan, nvme, nvme/udev, ovo/cyborg,
+    pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
   # reads libvirt's guest definitions. Out of scope: libvirt's API, decisions.
   daemons/internal/guestdir: [daemons/internal/cyborgrpc, daemons/internal/hardware, pci]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
@@ -248,10 +248,11 @@ packages:
     rpc/amqp]
   # creates the drivers named in [agent] enabled_drivers. Out of scope: driver logic.
   daemons/internal/drivers: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/config,
-    daemons/internal/drivers/*, daemons/internal/service, internal/busscan, ovo/cyborg, pci, pci/specschema, pci/sysfs]
+    daemons/internal/drivers/*, daemons/internal/hardware, daemons/internal/service, internal/busscan, ovo/cyborg, pci,
+    pci/specschema, pci/sysfs]
   # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
-  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, internal/busscan, ovo,
-    ovo/cyborg, ovo/pyjson, pci, pci/mdev]
+  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, daemons/internal/hardware, internal/busscan,
+    ovo, ovo/cyborg, ovo/pyjson, pci, pci/mdev]
   # checks and runs the cleanup commands of [pci] device_spec. Out of scope: when a device is cleaned.
   daemons/internal/drivers/cleanupcmd: [daemons/agent, daemons/agent/pcidriver, pci]
   # test hosts on which the Python drivers' output was recorded. Out of scope: a driver.

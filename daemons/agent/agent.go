@@ -74,7 +74,8 @@ func New(cfg Config) (*Agent, error) {
 }
 
 // Run starts the agent and reports periodically until ctx is done, then returns nil. A *[ConfigError] during startup is
-// returned immediately, and no report is sent.
+// returned immediately, and no report is sent. If it comes from a discovery, the conductor has been told which functions
+// have moved, and the error names those that it concerns.
 //
 // With a [Remote] conductor and devices that are on the bus, the agent replaces up to nine reports in a row by one short call each, while
 // neither the host nor its stored state changes. The drivers and the callbacks run in every period.
@@ -95,7 +96,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.As(err, &config):
-			return fmt.Errorf("agent start: %w", err)
+			return fmt.Errorf("agent start: %w", a.addMoves(err))
 		}
 		if !isNoRules(err) {
 			a.log.Error("first report failed; will retry at the next interval", "error", err)
@@ -108,8 +109,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// initHost runs the first startup phase, which validates the local configuration and sends nothing. It returns the
-// errors of all drivers together.
+// initHost runs the first startup phase, which validates the local configuration. It returns the errors of all drivers
+// together; see refuseStart.
 func (a *Agent) initHost(ctx context.Context) error {
 	var problems []error
 	for _, d := range a.cfg.Drivers {
@@ -121,7 +122,7 @@ func (a *Agent) initHost(ctx context.Context) error {
 			a.feature = needs.Indirection
 		}
 	}
-	return errors.Join(problems...)
+	return a.refuseStart(ctx, problems)
 }
 
 // reportPeriodically runs a period every interval until ctx is done. A slow period delays the next one. A requested report

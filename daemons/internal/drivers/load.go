@@ -20,6 +20,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cleanupcmd"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/fake"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
@@ -155,6 +156,16 @@ func OptionsOf(cfg *config.Config) Options {
 // one *[agent.ConfigError]. If two drivers select the same PCI function, Load logs a warning. Such an overlap is an
 // error if either driver erases devices.
 func Load(o Options, host Host) ([]agent.Driver, error) {
+	made, err := LoadOverlapping(o, host)
+	if err != nil {
+		return nil, err
+	}
+	return made, nil
+}
+
+// LoadOverlapping is like [Load], but also returns the drivers with the error of an overlap, which wraps a
+// *[hardware.RefusalError]. Such drivers show what their rules select, and must not be started.
+func LoadOverlapping(o Options, host Host) ([]agent.Driver, error) {
 	if len(o.Enabled) == 0 {
 		return nil, &agent.ConfigError{Err: fmt.Errorf("%s%w", positionPrefix(o.Places[optionEnabled]), ErrNoDriver)}
 	}
@@ -187,7 +198,7 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 		}
 	}
 	if err := errors.Join(problems...); err != nil {
-		return nil, &agent.ConfigError{Err: err}
+		return made, &agent.ConfigError{Err: &hardware.RefusalError{Err: err}}
 	}
 	return made, nil
 }

@@ -56,10 +56,28 @@ func DaemonCommand(name string, describe func(context.Context, *cli.Call) (Invoc
 	}
 }
 
+// refuse returns the error with which a daemon ends after Open has failed; see [Invocation.Refuse].
+func (v Invocation) refuse(ctx context.Context, schema *config.Schema, source config.Source, refusal error) error {
+	if v.Refuse == nil {
+		return refusal
+	}
+	v.Check = v.CheckText
+	p, err := Open(v, schema, source)
+	if err != nil {
+		return refusal
+	}
+	defer func() { _ = p.Logger.Close() }()
+	refusal = v.Refuse(ctx, p, refusal)
+	if p.Logger.HasFile() { // the caller prints the error to standard error
+		p.log.Error("service failed", "error", refusal)
+	}
+	return refusal
+}
+
 func runDaemon(ctx context.Context, v Invocation, start Start, schema *config.Schema, source config.Source) error {
 	p, err := Open(v, schema, source)
 	if err != nil {
-		return err
+		return v.refuse(ctx, schema, source, err)
 	}
 	defer func() { _ = p.Logger.Close() }()
 	if err = p.run(ctx, start); err == nil {

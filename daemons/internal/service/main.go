@@ -38,6 +38,10 @@ type Invocation struct {
 	// Check, if not nil, runs the daemon's own configuration checks and must report every problem. Options with invalid
 	// values are reported separately and appear unset to Check.
 	Check func(*config.Config) error
+	// CheckText and Refuse are both set or both nil. CheckText is the part of Check that does not depend on the host. If only the
+	// rest fails at startup, the daemon calls Refuse with that error, and ends with the result.
+	CheckText func(*config.Config) error
+	Refuse    func(context.Context, *Process, error) error
 	// Advise, if not nil, logs the warnings that the daemon's parts would log at startup. It is called by check-config
 	// and after HUP, but not at startup itself.
 	Advise func(*config.Config, *slog.Logger)

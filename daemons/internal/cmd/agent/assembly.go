@@ -31,6 +31,8 @@ type Assembly struct {
 	Registry prometheus.Registerer
 	// WrapHost, if not nil, modifies the drivers' view of the machine.
 	WrapHost func(drivers.Host) drivers.Host
+	// Refusal, if not nil, makes the agent send only its census, and end with this error.
+	Refusal error
 }
 
 // sharedTree lets the agent and its drivers share one scan of the bus in each period.
@@ -67,7 +69,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}
-	loaded, err := drivers.Load(a.Options, host)
+	loaded, err := loadDrivers(a, host)
 	if err != nil {
 		return nil, nil, err
 	}

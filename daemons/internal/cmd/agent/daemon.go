@@ -17,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -56,7 +57,7 @@ type Daemon struct {
 	Drives nvmedriver.Machine
 	// Custom holds the drivers that can be enabled besides the built-in ones.
 	Custom map[string]drivers.Factory
-	// OpenBus connects the interactive commands to the message bus; nil uses [DEFAULT] transport_url.
+	// OpenBus connects the interactive commands, and an agent that refuses to start, to the message bus; nil uses [DEFAULT] transport_url.
 	OpenBus func(*config.Config) (messaging.Bus, error)
 }
 
@@ -83,17 +84,26 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
 	v.Check = func(cfg *config.Config) error { return checkConfig(cfg, d.DriverHost(nil)) }
+	v.CheckText = func(cfg *config.Config) error {
+		return errors.Join(slices.DeleteFunc(listStartupErrors(cfg, d.DriverHost(nil)), isCausedByHost)...)
+	}
+	v.Refuse = d.refuse
 	v.Advise = d.logWarnings
 	return service.Main(ctx, v, d.start)
 }
 
 // checkConfig reports configuration errors that prevent startup, including those that the drivers find.
 func checkConfig(cfg *config.Config, host drivers.Host) error {
+	return errors.Join(listStartupErrors(cfg, host)...)
+}
+
+// listStartupErrors returns the errors of checkConfig one by one. Some may be nil.
+func listStartupErrors(cfg *config.Config, host drivers.Host) []error {
 	limits, err := messaging.Limits(cfg)
 	if err != nil { // messaging.Check reports the error
 		limits = cyborgrpc.DefaultLimits()
 	}
-	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
+	made, err := drivers.LoadOverlapping(drivers.OptionsOf(cfg), host)
 	problems := []error{messaging.Check(cfg), err}
 	for _, driver := range made {
 		if _, err := driver.InitHost(context.Background(), staticCaps{limits.Conductor}); err != nil {
@@ -101,10 +111,10 @@ func checkConfig(cfg *config.Config, host drivers.Host) error {
 		}
 		// Selecting a forbidden device is fatal at startup. Other discovery errors are retried, so ignore them here.
 		if _, err := driver.Discover(context.Background()); isConfigError(err) {
-			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
+			problems = append(problems, &hardware.RefusalError{Err: fmt.Errorf("%s: %w", driver.Name(), err)})
 		}
 	}
-	return errors.Join(problems...)
+	return problems
 }
 
 func isConfigError(err error) bool {
@@ -142,19 +152,12 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	if err != nil {
 		return nil, err
 	}
-	limits, err := messaging.Limits(p.Config)
-	if err != nil {
-		return nil, err
-	}
 	measured := messaging.NewMetrics(p.Registry, p.Program)
 	bus, err := messaging.Open(p.Config, p.Logger.Named("oslo.messaging"), measured)
 	if err != nil {
 		return nil, err
 	}
-	conductor, err := agent.Connect(bus, agent.ConnectConfig{
-		Cap: limits.Conductor, Timeout: messaging.Timeout(p.Config), RouteWait: messaging.RouteWait,
-		Logger: p.Logger.Named("cyborg.conductor.rpcapi"), Observe: measured.Observe, Interceptors: measured.Client(),
-	})
+	conductor, err := connectConductor(p, bus, measured)
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +192,18 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 			return runner.Run(rpc.WithRequest(ctx, rpc.AdminContext()))
 		}}},
 	), nil
+}
+
+// connectConductor returns a client for the conductor, which the caller closes.
+func connectConductor(p *service.Process, bus rpc.Transport, measured *messaging.Metrics) (*agent.Remote, error) {
+	limits, err := messaging.Limits(p.Config)
+	if err != nil {
+		return nil, err
+	}
+	return agent.Connect(bus, agent.ConnectConfig{
+		Cap: limits.Conductor, Timeout: messaging.Timeout(p.Config), RouteWait: messaging.RouteWait,
+		Logger: p.Logger.Named("cyborg.conductor.rpcapi"), Observe: measured.Observe, Interceptors: measured.Client(),
+	})
 }
 
 // newServers creates one RPC server for each distinct name of the host: [DEFAULT] host and the resource provider names.

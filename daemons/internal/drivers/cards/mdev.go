@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/mdev"
 )
@@ -35,7 +36,7 @@ func (m mdevDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 		}
 	}
 	if problems != nil {
-		return agent.Needs{}, &agent.ConfigError{Err: errors.Join(problems...)}
+		return agent.Needs{}, &agent.ConfigError{Err: &hardware.RefusalError{Err: errors.Join(problems...)}}
 	}
 	return agent.Needs{}, nil
 }

@@ -150,11 +150,16 @@ func (h *Host) isPublished() bool {
 
 // StartAgent stops the agent if it runs, starts it, and waits until it is idle.
 func (h *Host) StartAgent() {
+	h.cloud.Helper()
+	h.startAgent(func(err error) { h.cloud.Errorf("agent of %s: %v", h.Name, err) })
+}
+
+// startAgent calls failed if the agent ends with an error.
+func (h *Host) startAgent(failed func(error)) {
 	c := h.cloud
 	c.Helper()
 	h.StopAgent()
-	cfg, err := config.FromText(config.Facts{Hostname: h.Name, FQDN: h.Name, Program: "cyborg-agent"},
-		"[DEFAULT]\nstate_path = "+h.Dir+"\n[agent]\nnova_config_files =\nlibvirt_guest_dir = "+h.guestDir()+"\n"+h.Hardware.Config)
+	cfg, err := config.FromText(config.Facts{Hostname: h.Name, FQDN: h.Name, Program: "cyborg-agent"}, h.formatConfig())
 	c.Must(err)
 	e := agentcmd.Embedding{
 		Assembly: agentcmd.Assembly{
@@ -178,10 +183,14 @@ func (h *Host) StartAgent() {
 	h.cancel = cancel
 	h.running.Go(func() {
 		if err := daemon.RunEmbedded(ctx, e); err != nil && !errors.Is(err, ErrCrashed) {
-			c.Errorf("agent of %s: %v", h.Name, err)
+			failed(err)
 		}
 	})
 	synctest.Wait()
+}
+
+func (h *Host) formatConfig() string {
+	return "[DEFAULT]\nstate_path = " + h.Dir + "\n[agent]\nnova_config_files =\nlibvirt_guest_dir = " + h.guestDir() + "\n" + h.Hardware.Config
 }
 
 // StopAgent stops the agent if it runs.

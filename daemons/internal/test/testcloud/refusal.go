@@ -1,0 +1,41 @@
+package testcloud
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// StartRefusingAgent is like [Host.StartAgent] for an agent that must end at startup. It returns the agent's error message.
+func (h *Host) StartRefusingAgent() (message string) {
+	h.cloud.Helper()
+	h.startAgent(func(err error) { message = err.Error() })
+	h.cloud.Pass(30 * time.Second)
+	h.StopAgent()
+	if message == "" {
+		h.cloud.Fatalf("the agent of %s has started, want a refusal", h.Name)
+	}
+	return message
+}
+
+// RunRefusingDaemon runs cyborg-agent from its command line, with a configuration that must fail its check. It returns the
+// output. The daemon scans only the host's PCI tree, which lacks the simulated drives.
+func (h *Host) RunRefusingDaemon(args ...string) string {
+	c := h.cloud
+	c.Helper()
+	h.StopAgent()
+	file := filepath.Join(h.Dir, "cyborg.conf")
+	c.Must(os.WriteFile(file, []byte(h.formatConfig()), 0o600))
+	var output strings.Builder
+	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, OpenBus: c.Tool().OpenBus}
+	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &output, Stderr: &output}
+	if code := daemon.Main(c.Context(), v); code != 1 {
+		c.Fatalf("the agent of %s exits with %d, want 1: %s", h.Name, code, &output)
+	}
+	return output.String()
+}
