@@ -24,7 +24,7 @@ packages:
   nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
-  nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/erasepolicy, internal/placeholder,
+  nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/erasepolicy, internal/hwtext, internal/placeholder,
     internal/roster, internal/spelling, internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]

@@ -108,10 +108,10 @@ func planMoves(saved map[location]checkpoint, listings map[string]listing) map[l
 
 // isMoveContradicted reports whether the drives themselves show that the ledger is out of date, as a restored one can be.
 func (m *Manager) isMoveContradicted(from, to location) bool {
-	if occupant, _ := m.cfg.Machine.Find(to.address); occupant.Serial != "" { // an error is no evidence
+	if occupant, _ := m.cfg.findDrive(to.address); occupant.Serial != "" { // an error is no evidence
 		return occupant.Serial != to.serial
 	}
-	remaining, _ := m.cfg.Machine.Find(from.address)
+	remaining, _ := m.cfg.findDrive(from.address)
 	return remaining.Serial == from.serial
 }
 

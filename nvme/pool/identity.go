@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -22,7 +23,7 @@ func (m *Manager) identify(device pci.Device) Drive {
 	switch known := m.drive(device.Address); {
 	case device.Driver == hostDriver:
 		var err error
-		if drive, err = m.cfg.Machine.Find(address); err != nil {
+		if drive, err = m.cfg.findDrive(address); err != nil {
 			return Drive{}
 		}
 	case known.identity.Serial != "" && known.plugged == plugged:
@@ -41,6 +42,15 @@ func (m *Manager) identify(device pci.Device) Drive {
 		d.plugged = plugged
 	})
 	return drive
+}
+
+// findDrive calls Machine.Find, whose texts may be any bytes, and converts them as package nvme does.
+func (c Config) findDrive(address string) (Drive, error) {
+	drive, err := c.Machine.Find(address)
+	drive.Serial = hwtext.Escape(drive.Serial)
+	drive.Model = hwtext.Escape(drive.Model)
+	drive.Firmware = hwtext.Escape(drive.Firmware)
+	return drive, err
 }
 
 // serialAt returns the serial number that rules are matched against, or "" if it is unknown.

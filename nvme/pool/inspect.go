@@ -40,7 +40,7 @@ func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
 	if !j.isOnHost() { // the operator may have set the drive aside for another purpose
 		return "it is new and is bound to " + cmp.Or(j.decision.Device.Driver, "no driver") + ": bind it to the nvme driver for inspection", nil
 	}
-	switch drive, err := j.cfg.Machine.Find(j.address.String()); {
+	switch drive, err := j.cfg.findDrive(j.address.String()); {
 	case err != nil:
 		return "", err
 	case drive.Serial == "":
