@@ -61,6 +61,10 @@ func (a *Agent) sendLastCensus(ctx context.Context) error {
 	if err != nil || len(stored.Devices) > 0 {
 		return err
 	}
+	// If Placement knows the first name, the other may be that of another machine. A check-in looks the provider up.
+	if _, err := a.cfg.Conductor.(FactConductor).HostFacts().Read(ctx, a.hostname(), hardware.FactCheckIn); !isNoRoot(err) {
+		return err
+	}
 	a.setHostname(a.cfg.OtherName)
 	return a.sendCensus(ctx, scan)
 }

@@ -93,6 +93,10 @@ func (e *Entry) describe() string {
 
 func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 	m := Mismatch{Address: r.Address, Kind: Displaced}
+	if isPlaceUnknown := r.SeenAt != nil && r.SeenAt.Domain > r.Address.Domain; isPlaceUnknown { // see RebuildRegister
+		m.Detail = r.describe() + " is absent"
+		return m
+	}
 	if r.SeenAt != nil {
 		m.Detail = fmt.Sprintf("%s is absent, and is listed here because another device has moved to its address, %s", r.describe(), r.SeenAt)
 		return m

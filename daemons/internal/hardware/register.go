@@ -38,7 +38,8 @@ type Register struct {
 type Registration struct {
 	Entry
 	// SeenAt is set while the function is parked: it is absent, another device has moved to its address, and Address is a
-	// placeholder at which no function can be attached.
+	// placeholder at which no function can be attached. After [RebuildRegister], SeenAt is the placeholder, because the
+	// function's place is unknown.
 	SeenAt *Address `json:"seen_at,omitempty"`
 	// WasAbsent and WasShifted are those of [pci.Known].
 	WasAbsent  bool `json:"absent,omitempty"`

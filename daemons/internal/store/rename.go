@@ -84,7 +84,8 @@ func (s *Store) HasNewerCensus(ctx context.Context, from, to string) (isNewer bo
 			return err
 		}
 		newer, err := t.readRegister(ctx, to)
-		isNewer = older.Digest != "" && newer.Digest != "" && newer.Digest != older.Digest
+		isSame := newer.Digest == older.Digest && newer.FullDigest == older.FullDigest
+		isNewer = older.Digest != "" && newer.Digest != "" && !isSame
 		return err
 	})
 	return isNewer, err

@@ -77,6 +77,18 @@ func TestClassGuardEndsTheAgentAfterItsCensus(t *testing.T) {
 	}
 }
 
+func TestRefusingAgentSendsNoCensusUnderACopiedFallbackName(t *testing.T) {
+	runGPUs(t, []string{"1b slot=1"}, func(b bay) {
+		server := b.Boot(b.at("1b"))
+		other := b.NewHost("cn2", testcloud.Hardware{
+			Devices: onBus("1b") + "  144d  a824  010802  nvme  0\n" + listGPUs("2b slot=1"),
+			Config:  selectBuses("", "1b") + "[DEFAULT]\nhost = cn1\n[agent]\nresource_provider_name = cn2\n",
+		})
+		b.wantMessage(other.RunRefusingDaemon(), "allow_unsafe_devices")
+		b.wantStart(server, onBus("1b"))
+	})
+}
+
 func TestRefusingAgentDoesNotWaitForAnAbsentConductor(t *testing.T) {
 	runShiftedBootDrive(t, func(b bay, _, _ *testcloud.Server) {
 		b.Conductor.Stop()
