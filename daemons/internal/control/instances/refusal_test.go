@@ -39,7 +39,10 @@ func (b bay) wantAttached(s *testcloud.Server, bus string) {
 func runShiftedBootDrive(t *testing.T, test func(b bay, first, second *testcloud.Server)) {
 	devices := onBus("1b") + "  144d  a824  010802  nvme  0  slot=1\n" + listGPUs("1c slot=2", "1d slot=3")
 	runBay(t, testcloud.Hardware{Devices: devices, Config: selectBuses("", "1c", "1d")}, func(b bay) {
+		b.setBootID("first")
+		b.host.StartAgent()
 		first, second := b.Boot(b.at("1c")), b.Boot(b.at("1d"))
+		b.setBootID("second")
 		b.host.Renumber(map[string]string{"1b": "1c", "1c": "1d", "1d": "1e"})
 		test(b, first, second)
 
