@@ -26,12 +26,13 @@ type Missing struct {
 
 // tracked is one function during a call of [Roster.Follow].
 type tracked struct {
-	old    *Function // nil for a new function
-	model  string    // the IDs under which old was compared
-	match  pci.Match
-	isHeld bool // the function or one of its virtual functions is held
-	parent *tracked
-	next   Function
+	old       *Function // nil for a new function
+	model     string    // the IDs under which old was compared
+	match     pci.Match
+	hasRecord bool // the function itself is held
+	isHeld    bool // the function or one of its virtual functions is held
+	parent    *tracked
+	next      Function
 }
 
 // Follow finds the roster's functions among the present ones. isHeld marks the addresses whose records must stay with
@@ -63,7 +64,7 @@ func (r Roster) Follow(present []pci.Sighting, isHeld map[pci.Address]bool) Outc
 	}
 	linkPresentParents(functions)
 	assignAddresses(functions)
-	return newOutcome(functions, isHeld)
+	return newOutcome(functions)
 }
 
 func (t *tracked) isAmbiguous() bool { return t.match.Result == pci.Ambiguous }
@@ -93,7 +94,7 @@ func (r Roster) track(present []pci.Sighting, sightings map[pci.Address]pci.Sigh
 		if match.IsPresent() && isOtherModel(old.Identity, sightings[match.Address].Identity) {
 			match = pci.Match{Result: pci.Ambiguous, Address: old.Address, Candidates: []pci.Address{match.Address}}
 		}
-		functions[i] = &tracked{old: old, model: known[i].IDs, match: match, isHeld: isHeld[old.Address]}
+		functions[i] = &tracked{old: old, model: known[i].IDs, match: match, hasRecord: isHeld[old.Address], isHeld: isHeld[old.Address]}
 		byAddress[old.Address] = functions[i]
 	}
 	for _, t := range functions {
@@ -176,12 +177,13 @@ func linkPresentParents(functions []*tracked) {
 	}
 }
 
-// rank orders the functions that want one address. The lowest gets it.
+// rank orders the functions that want one address. The lowest gets it. A missing parent without a record yields to a present
+// function, because a new record at the address would be that function's.
 func (t *tracked) rank() int {
 	switch {
 	case t.isHeld && t.match.IsPresent():
 		return 0
-	case t.isHeld:
+	case t.hasRecord:
 		return 1
 	case t.match.IsPresent():
 		return 2
@@ -207,12 +209,12 @@ func assignAddresses(functions []*tracked) {
 	}
 }
 
-func newOutcome(functions []*tracked, isHeld map[pci.Address]bool) Outcome {
+func newOutcome(functions []*tracked) Outcome {
 	slices.SortFunc(functions, func(a, b *tracked) int { return a.next.Address.Compare(b.next.Address) })
 	outcome := Outcome{Moves: map[pci.Address]pci.Address{}}
 	for _, t := range functions {
 		outcome.Roster = append(outcome.Roster, t.next)
-		if t.old == nil || !isHeld[t.old.Address] {
+		if !t.hasRecord {
 			continue
 		}
 		if t.next.Address != t.old.Address {

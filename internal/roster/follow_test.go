@@ -128,3 +128,23 @@ func TestVirtualFunctionFollowsItsParentAndIndexAfterBeingDisabled(t *testing.T)
 		t.Errorf("the function is at %s, want %s", c.held[0], want)
 	}
 }
+
+func TestCardAtTheAddressOfAMissingParentKeepsItsOwnRecord(t *testing.T) {
+	t.Parallel()
+	first, second, virtual := pci.Address{Bus: 1}, pci.Address{Bus: 2}, pci.Address{Bus: 1, Slot: 2}
+	nic := pci.Sighting{Address: first, Identity: pci.Identity{IDs: "8086:1572", DSN: "nic"}}
+	vf := pci.Sighting{Address: virtual, Parent: &first, Identity: pci.Identity{IDs: "8086:154c"}}
+	gpu := pci.Sighting{Address: first, Identity: pci.Identity{IDs: "10de:2204", DSN: "gpu"}}
+	outcome := Roster{}.Follow([]pci.Sighting{nic, vf}, nil)
+	outcome = outcome.Roster.Follow([]pci.Sighting{gpu}, map[pci.Address]bool{virtual: true})
+
+	// The GPU gets an owner, and then the NIC returns.
+	gpu.Address = second
+	outcome = outcome.Roster.Follow([]pci.Sighting{nic, vf, gpu}, map[pci.Address]bool{virtual: true, first: true})
+	if outcome.Moves[first] != second {
+		t.Errorf("got the moves %v, want the GPU's record at %s", outcome.Moves, second)
+	}
+	if len(outcome.Missing) > 0 {
+		t.Errorf("got the missing functions %v, want none", outcome.Missing)
+	}
+}
