@@ -176,7 +176,7 @@ func (l *fileLedger) assign(address string, owner Owner) error {
 func (l *fileLedger) release(address string, owner Owner, isDataOwner bool) error {
 	return l.update(func(rows ledgerRows) error {
 		if current := rows.findMoved(address, owner); current != "" {
-			if rows.countDrives(owner) > 1 { // the call may repeat the release of another drive
+			if rows.countDrives(owner) > 1 { // the call may mean another of them
 				return rows.checkUnmoved(address, owner)
 			}
 			return rows.apply(current, nvme.EventRelease)
@@ -189,6 +189,7 @@ func (l *fileLedger) release(address string, owner Owner, isDataOwner bool) erro
 		if !row.isAllocatedTo(owner) {
 			return nil
 		}
+		rows.dropFormerAddress(address, owner)
 		return rows.apply(address, nvme.EventRelease)
 	})
 }

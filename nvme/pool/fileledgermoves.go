@@ -85,6 +85,17 @@ func (rows ledgerRows) findMoved(address string, owner Owner) string {
 	return ""
 }
 
+// dropFormerAddress stops an address from naming a drive of owner that has left it. A repeated release of the drive that
+// is there now would otherwise erase that one too.
+func (rows ledgerRows) dropFormerAddress(address string, owner Owner) {
+	for current, row := range rows {
+		if row.Owner == owner {
+			row.FormerAddresses = slices.DeleteFunc(slices.Clone(row.FormerAddresses), func(former string) bool { return former == address })
+			rows[current] = row
+		}
+	}
+}
+
 // countDrives counts the rows whose current or last owner is owner.
 func (rows ledgerRows) countDrives(owner Owner) (count int) {
 	for _, row := range rows {

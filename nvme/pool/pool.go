@@ -125,7 +125,8 @@ func (p *Pool) recordBind(at pci.Address, l location, owner Owner) error {
 // nil, so a late or repeated call cannot erase the next owner's data. An owner that is missing from a restored ledger
 // still has its drive; see [Status.DataOwner].
 //
-// An owner with one drive may also name it by a former address. An owner with several then gets a [*RefusedError].
+// An owner with one drive may also name it by a former address. An owner with several must use the addresses that
+// [Pool.List] shows: a former address names the owner's drive that is there now, or else gives a [*RefusedError].
 func (p *Pool) Release(ctx context.Context, address string, owner Owner) error {
 	return p.changeDrive(ctx, address, func(at pci.Address) error {
 		isDataOwner := owner != Owner{} && p.manager.drive(at).DataOwner == owner

@@ -57,13 +57,30 @@ func (r *rig) bindAll(driver string) {
 func (r *rig) downgradeState() {
 	r.Helper()
 	r.editCheckpoint(`{"device_uuid": ""}`)
+	r.downgradeLedger()
+}
+
+// downgradeLedger stops the pool, and rewrites ledger.json as release 2f8764b5 does.
+func (r *rig) downgradeLedger() {
+	r.Helper()
+	r.stop()
+	var released struct {
+		Version int `json:"version"`
+		Drives  map[string]struct {
+			pool.Drive
+			State     nvme.State `json:"state"`
+			Owner     pool.Owner `json:"owner,omitzero"`
+			Withdrawn bool       `json:"withdrawn,omitempty"`
+		} `json:"drives"`
+	}
 	path := filepath.Join(r.cfg.Dir, "ledger.json")
 	content, err := os.ReadFile(path)
 	must(r, err)
-	var keys map[string]json.RawMessage
-	must(r, json.Unmarshal(content, &keys))
-	delete(keys, "functions")
-	content, err = json.Marshal(keys)
+	must(r, json.Unmarshal(content, &released))
+	if released.Version != 1 {
+		r.Fatalf("got version %d, want 1, which earlier releases read", released.Version)
+	}
+	content, err = json.Marshal(released)
 	must(r, err)
 	must(r, os.WriteFile(path, content, 0o600))
 }
@@ -150,6 +167,33 @@ func TestShiftedDrivesWithHiddenSerialsWaitForTheNVMeDriver(t *testing.T) {
 		r.wantErased("S1", owner(1))
 		r.boot("vfio-pci", nil)
 		r.wantOwnDrive(slot3, owner(2))
+	})
+}
+
+func TestMovedDrivesKeepTheirOwnersAfterARollback(t *testing.T) {
+	withRig(t, nvmesim.Config{}, func(r *rig) {
+		r.assignBoth()
+		r.boot("nvme", shiftByOne())
+		r.downgradeLedger()
+		r.boot("vfio-pci", nil)
+		r.wantOwnDrive(slot2, owner(1))
+		must(r, r.Release(r.Context(), slot2, owner(1)))
+		r.wantErased("S1", owner(1))
+		r.wantOwnDrive(slot3, owner(2))
+	})
+}
+
+func TestFreeDriveThatSwapsWithAHeldOneReturnsToService(t *testing.T) {
+	withRig(t, nvmesim.Config{}, func(r *rig) {
+		r.assignBoth()
+		r.restart()
+		must(r, r.Release(r.Context(), slot2, owner(2)))
+		r.wantErased("S2", owner(2))
+		for _, heldAt := range []string{slot2, slot1} {
+			r.boot("nvme", map[string]string{slot1: slot2, slot2: slot1})
+			r.wantErased("S2", owner(2))
+			r.wantOwnDrive(heldAt, owner(1))
+		}
 	})
 }
 
@@ -265,8 +309,11 @@ func TestOwnerOfSeveralMovedDrivesMustReleaseByCurrentAddress(t *testing.T) {
 		must(r, r.Assign(r.Context(), slot2, owner(1)))
 		must(r, r.host.Write(slot2, []byte(owner(1).Instance), 8192))
 		r.boot("nvme", shiftByOne())
+		wantRefused(r, r.Release(r.Context(), slot1, owner(1)))
 		must(r, r.Release(r.Context(), slot2, owner(1)))
-		wantRefused(r, r.Release(r.Context(), slot2, owner(1)))
+		r.wantErased("S1", owner(1))
+		must(r, r.Assign(r.Context(), slot2, owner(2)))
+		must(r, r.Release(r.Context(), slot2, owner(1))) // a late repetition
 		r.wantOwnDrive(slot3, owner(1))
 		must(r, r.Release(r.Context(), slot3, owner(1)))
 		r.wantErased("S2", owner(1))
