@@ -66,3 +66,29 @@ func ExampleDiffInventory_managed() {
 	// 0 1 managed_conflict
 	// 0 1 0
 }
+
+// FromPCI withholds a card that has a cleanup command. A program that runs the command can offer the card afterwards.
+func ExampleFromPCIWithCleanup() {
+	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"cleanup_command": ["/usr/local/bin/scrub"]}`}}, nil)
+	if err != nil {
+		panic(err)
+	}
+	selection := pci.Selector{Spec: spec}.Select([]pci.Device{{Address: pci.Address{Bus: 0x25}, Class: pci.NewClass(0x030200)}})
+	devices, err := reconcile.FromPCIWithCleanup("compute-1", selection)
+	if err != nil {
+		panic(err)
+	}
+	card := devices[0]
+	fmt.Println("held:", card.Held())
+
+	decision := selection.Selected()[0]
+	fmt.Println("run", decision.Cleanup.Command, "for", decision.Device.Address)
+	// Store these changes only if the command succeeds.
+	card.State = reconcile.StateAvailable
+	card.Deployables[0].Handles[0].InUse = false
+	fmt.Println("held:", card.Held())
+	// Output:
+	// held: true
+	// run [/usr/local/bin/scrub] for 0000:25:00.0
+	// held: false
+}

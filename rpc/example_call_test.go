@@ -140,6 +140,31 @@ func ExampleNewEndpoint() {
 	// Output: rpc server: the target needs a topic and a server name
 }
 
+// A package that provides an endpoint can add its exceptions, so that the server's configuration need not list them.
+func ExampleEndpoint_AddExceptions() {
+	endpoint := rpc.NewEndpoint("", "1.0")
+	endpoint.AddExceptions(exceptions())
+	Greet.Handle(endpoint, func(_ context.Context, a greetArgs) (string, error) { return "", &UnknownPersonError{a.Name} })
+
+	ctx := context.Background()
+	bus := memory.New()
+	target := rpc.Target{Topic: "greetings", Server: "host-1"}
+	server, err := rpc.Start(ctx, bus, rpc.ServerConfig{Target: target, Endpoints: []*rpc.Endpoint{endpoint}})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	client := rpc.NewClient(bus, rpc.ClientConfig{})
+	_, err = Greet.Call(ctx, rpc.Remote{Client: client, Target: target}, greetArgs{"nobody"})
+	fmt.Println(errors.Is(err, rpc.Class{Module: "greeter.exception", Name: "UnknownPerson"}))
+	fmt.Println(client.Close(ctx))
+	fmt.Println(server.Stop())
+	// Output:
+	// true
+	// <nil>
+	// <nil>
+}
+
 func ExampleNewClient() {
 	client := rpc.NewClient(memory.New(), rpc.ClientConfig{}) // starts nothing
 	conductor := rpc.Remote{Client: client, Target: rpc.Target{Topic: "cyborg-conductor"}}

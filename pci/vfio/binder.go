@@ -36,8 +36,8 @@ type Config struct {
 	// Logger receives the results of crash recovery, and warnings of changed addresses and a missing modules.alias.
 	// If nil, logs are discarded.
 	Logger *slog.Logger
-	// RunsCleanup declares that the caller runs each function's [pci.Decision.Cleanup] before it gives the function to a
-	// new owner. By default, a function with a cleanup command gets no new owner.
+	// RunsCleanup declares that the caller runs each function's [pci.Decision.Cleanup] before a new owner can use the
+	// function. By default, a function with a cleanup command gets no new owner.
 	RunsCleanup bool
 }
 

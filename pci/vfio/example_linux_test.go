@@ -51,3 +51,37 @@ func Example() {
 	// drivers: vfio-pci vfio-pci
 	// drivers: nouveau snd_hda_intel
 }
+
+// A program that runs cleanup commands itself says so. The cards here form a set, which one run of the command cleans.
+func ExampleConfig_runsCleanup() {
+	check := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	root, err := os.MkdirTemp("", "vfio")
+	check(err)
+	defer os.RemoveAll(root)
+	kernel, err := vfiotest.New(root, `
+		0000:41:00.0  10de  2204  0300  nouveau  0  iommu=7
+		0000:42:00.0  10de  2204  0300  nouveau  0  iommu=8`)
+	check(err)
+	devices, _, err := sysfs.New(kernel.Sysfs()).Scan()
+	check(err)
+	const rule = `{"vendor_id": "10de", "set": "host", "set_size": 2, "cleanup_command": ["/usr/local/bin/scrub"]}`
+	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: rule}}, nil)
+	check(err)
+	group := vfio.Groups(pci.Selector{Spec: spec}.Select(devices))[0]
+
+	binder, err := vfio.Open(vfio.Config{Dir: filepath.Join(root, "state"), Root: root, Kernel: kernel, RunsCleanup: true})
+	check(err)
+	defer binder.Close()
+	nodes, err := binder.Bind(context.Background(), "vm-1", group) // first, so that no other owner's card is cleaned
+	check(err)
+	members := group.Sets[0].Members
+	fmt.Println("run", members[0].Cleanup.Command, "for", members[0].Device.Address, members[1].Device.Address)
+	fmt.Println("if it succeeds, give the guest", nodes)
+	// Output:
+	// run [/usr/local/bin/scrub] for 0000:41:00.0 0000:42:00.0
+	// if it succeeds, give the guest [/dev/vfio/vfio /dev/vfio/7 /dev/vfio/8]
+}

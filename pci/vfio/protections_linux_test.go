@@ -1,6 +1,7 @@
 package vfio_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -121,6 +122,38 @@ func TestOwnersFollowRenumberedCards(t *testing.T) {
 	r.wantRefused(r.bind("a", selectAddress(gpu)), secondGPU)
 	r.must(r.Restore(t.Context(), "a"))
 	r.must(r.bind("a", selectAddress(gpu)))
+}
+
+// downgradeState rewrites bindings.json as release 2f8764b5 does.
+func (r *rig) downgradeState() {
+	r.Helper()
+	var released struct {
+		Version  int             `json:"version"`
+		Bindings json.RawMessage `json:"bindings"`
+	}
+	content, err := os.ReadFile(filepath.Join(r.Root, "state/bindings.json"))
+	r.must(err)
+	r.must(json.Unmarshal(content, &released))
+	if released.Version != 1 {
+		r.Fatalf("got version %d, want 1, which earlier releases read", released.Version)
+	}
+	content, err = json.Marshal(released)
+	r.must(err)
+	r.write("state/bindings.json", string(content))
+}
+
+func TestMovedSetKeepsItsOwnerAfterARollback(t *testing.T) {
+	t.Parallel()
+	r := newPairRig(t, describeDSN(1), describeDSN(2))
+	r.must(r.bind("a", pairRule))
+	r.boot("second", describeGPU(secondGPU, describeDSN(1))+describeGPU(thirdGPU, describeDSN(2)))
+	r.must(r.bind("a", pairRule))
+	r.downgradeState()
+	r.restart()
+	r.wantRefused(r.bind("b", selectAddress(thirdGPU)), `belongs to "a"`)
+	r.must(r.bind("a", pairRule))
+	r.must(r.Restore(t.Context(), "a"))
+	r.want("nouveau/ nouveau/", "")
 }
 
 func TestAmbiguousCardsAreRefusedUntilTheDoubtEnds(t *testing.T) {
