@@ -138,7 +138,7 @@ packages:
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
   daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/guestdir,
-    daemons/internal/hardware, daemons/internal/inventory, internal/backoff, internal/busscan, internal/erasepolicy,
+    daemons/internal/hardware, daemons/internal/inventory, daemons/internal/protection, internal/backoff, internal/busscan, internal/erasepolicy,
     internal/hwtext, internal/placeholder, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
   daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
@@ -181,8 +181,8 @@ packages:
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
     daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/guestdir,
     daemons/internal/hardware, daemons/internal/inventory, daemons/internal/messaging, daemons/internal/openstack/glance,
-    daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, internal/busscan, nvme, nvme/udev, ovo/cyborg,
-    pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
+    daemons/internal/openstack/keystone, daemons/internal/protection, daemons/internal/service, internal/backoff, internal/busscan,
+    nvme, nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
   # reads libvirt's guest definitions. Out of scope: libvirt's API, decisions.
   daemons/internal/guestdir: [daemons/internal/cyborgrpc, daemons/internal/hardware, pci]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
@@ -263,7 +263,8 @@ packages:
   daemons/internal/drivers/pciids: [pci, pci/pciids]
   # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
   daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/shellword, daemons/internal/store, internal/spelling, pci, reconcile, reconcile/placement, rpc]
+    daemons/internal/protection, daemons/internal/shellword, daemons/internal/store, internal/spelling, pci, reconcile,
+    reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
   daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
     daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
@@ -273,7 +274,10 @@ packages:
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
-  daemons/internal/hardware: [arq, daemons/internal/shellword, internal/cardserial, internal/placeholder, nvme, pci, reconcile]
+  daemons/internal/hardware: [arq, daemons/internal/protection, daemons/internal/shellword, internal/cardserial,
+    internal/placeholder, nvme, pci, reconcile]
+  # lists the protections that are off on a host, with consequence and remedy. Out of scope: withholding a device.
+  daemons/internal/protection: []
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
   # log formats, files, rotation and syslog. Out of scope: log messages.
@@ -296,7 +300,8 @@ packages:
   daemons/internal/shellword: []
   # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
   daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/drivestate,
-    internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile]
+    internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile,
+    daemons/internal/protection]
   # a simulated SQLite clock for tests. Out of scope: test cases.
   daemons/internal/store/simclock: []
   # opens the store from the [database] options. Out of scope: SQL.

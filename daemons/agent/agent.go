@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -28,6 +29,8 @@ type Agent struct {
 	guests *guestdir.Directory
 	// isHostReal is set once the devices are known to be those of the bus that the agent reads; see recognizeHost.
 	isHostReal bool
+
+	protections protectionState
 
 	inspection inspectionState
 	census     censusState
@@ -49,6 +52,8 @@ type Agent struct {
 }
 
 // New returns an agent that is not yet running. The error lists all problems in cfg.
+//
+// New logs each protection that cfg leaves off. The first report logs those that the host or the conductor prevents.
 func New(cfg Config) (*Agent, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -70,6 +75,7 @@ func New(cfg Config) (*Agent, error) {
 	a.host = newHostReader(cfg)
 	a.guests = cfg.chooseGuests()
 	a.isHostReal = a.host.isVouchedFor
+	a.logNotices(protection.List(a.checkConfigured()))
 	return a, nil
 }
 

@@ -27,7 +27,7 @@
 // Such an agent has the protections of cyborg-agent: devices keep their holders when PCI addresses change, and functions
 // that are unusable, or that a guest has without an ARQ, are withheld. It reads /sys and /etc/libvirt/qemu for this; see
 // [Config.Sysfs] and [Config.Guests]. If none of the drivers' devices is on that bus, they count as simulated, and are reported
-// without these protections.
+// without these protections. [Config.Logger] gets a warning for each protection that is off, with its consequence and remedy.
 //
 // # Phases
 //

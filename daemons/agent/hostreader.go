@@ -12,9 +12,10 @@ const defaultSysfs = "/sys"
 
 // hostReader is all that the agent reads from the bus besides a scan.
 type hostReader struct {
-	inspector  Inspector
-	portErrors func() ([]pci.PortErrors, error)
-	lacksIOMMU func() bool
+	inspector    Inspector
+	portErrors   func() ([]pci.PortErrors, error)
+	lacksIOMMU   func() bool
+	checkSerials func([]pci.Device) error
 	// identify is nil for a custom tree whose sysfs is unknown.
 	identify func([]pci.Device) []pci.Sighting
 	// isVouchedFor means that Config.Inspector identifies the functions, so the caller knows that its devices are on this bus.
@@ -24,9 +25,10 @@ type hostReader struct {
 // newHostReader takes each method from the first of Config.Inspector, Config.PCI and Config.Sysfs that has it.
 func newHostReader(cfg Config) hostReader {
 	r := hostReader{
-		inspector:  blindInspector{},
-		portErrors: func() ([]pci.PortErrors, error) { return nil, nil },
-		lacksIOMMU: func() bool { return false },
+		inspector:    blindInspector{},
+		portErrors:   func() ([]pci.PortErrors, error) { return nil, nil },
+		lacksIOMMU:   func() bool { return false },
+		checkSerials: func([]pci.Device) error { return nil },
 	}
 	if root := cfg.findSysfs(); root != "" {
 		r.takeMethods(sysfs.New(root))
@@ -48,6 +50,9 @@ func (r *hostReader) takeMethods(source any) (canIdentify bool) {
 	}
 	if s, ok := source.(interface{ LacksIOMMU() bool }); ok {
 		r.lacksIOMMU = s.LacksIOMMU
+	}
+	if s, ok := source.(interface{ CheckSerials([]pci.Device) error }); ok {
+		r.checkSerials = s.CheckSerials
 	}
 	s, canIdentify := source.(interface {
 		Identify([]pci.Device) []pci.Sighting

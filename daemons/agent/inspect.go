@@ -15,7 +15,7 @@ import (
 )
 
 // Inspector reads what a scan leaves out. [github.com/go-cyborg/cyborg/pci/sysfs.FS] implements it. If it
-// also has the methods Identify, PortErrors or LacksIOMMU of that type, the agent uses them. It takes the missing ones from
+// also has the methods Identify, CheckSerials, PortErrors or LacksIOMMU of that type, the agent uses them. It takes the missing ones from
 // [Config.PCI] or [Config.Sysfs].
 type Inspector interface {
 	Health(a pci.Address) (pci.Health, error)
@@ -36,6 +36,8 @@ type inspectionState struct {
 
 // takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
 func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) (*hardware.Inspection, error) {
+	guests := a.guests.Read()
+	notices := a.updateProtections(scan, devices, guests.Problem)
 	isWanted := a.isHostReal || a.cfg.Inspector != nil
 	if !isWanted || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil, nil
@@ -54,7 +56,9 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	if !a.census.isResent {
 		in.FullCensus = a.census.fullDigest
 	}
-	in.Definitions, in.Unreadable = a.guests.Inspect()
+	in.Definitions = guests.Definitions
+	in.Unreadable = guests.Unreadable
+	in.Notices = notices
 	a.logNewFindings(in.Findings)
 	return &in, nil
 }

@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"context"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -120,5 +121,32 @@ func TestCustomTreeIsNotCombinedWithThisMachine(t *testing.T) {
 	t.Parallel()
 	if census, isSent := reportTestDevice(t, agent.Config{PCI: customTree{}}, "{}")[hardware.FactCensus]; isSent {
 		t.Errorf("census = %s, want none", census)
+	}
+}
+
+func TestConductorThatAnswersTrueIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	log := &lines{}
+	reportTestDevice(t, agent.Config{Sysfs: writeSysfs(t, testFunction), Logger: slog.New(slog.NewTextHandler(log, nil))}, "true")
+	if log.count("moves_unfollowed") != 1 {
+		t.Errorf("log = %s, want moves_unfollowed once", log.text.String())
+	}
+}
+
+type cleaningDriver struct{ driver }
+
+func (*cleaningDriver) CleanDevice(context.Context, agent.CleanupTarget) error { return nil }
+
+func TestNewWarnsOfACleanerWithoutStateDirectory(t *testing.T) {
+	t.Parallel()
+	log := &lines{}
+	_, err := agent.New(agent.Config{
+		Hostname: "h", Drivers: []agent.Driver{&cleaningDriver{}}, Conductor: &conductor{}, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if log.count("cleanups_unrecorded") != 1 {
+		t.Errorf("log = %s, want cleanups_unrecorded once", log.text.String())
 	}
 }

@@ -63,6 +63,7 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 		s.present, s.warnings, s.err = busscan.Scan(a.pciTree())
 		return s
 	})
+	a.announceProtections(scan)
 	if err := a.sendCensus(ctx, scan); err != nil {
 		return err
 	}

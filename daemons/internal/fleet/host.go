@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -41,6 +42,8 @@ type HostDetails struct {
 	// Drives includes the NVMe drives that the agent has not admitted, which the database lacks.
 	Drives  []cyborgrpc.DriveStatus `json:"drives"`
 	Missing []Gap                   `json:"missing"`
+	// ProtectionsOff holds notices, which are not among the host's problems.
+	ProtectionsOff []protection.Advice `json:"protections_off"`
 }
 
 // Host returns the details of one host, or a *[NotFoundError].
@@ -56,6 +59,9 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 		return nil, &NotFoundError{"host", name}
 	}
 	h := &HostDetails{Host: o.Hosts[0], Missing: o.Missing}
+	if h.ProtectionsOff, err = r.readProtectionsOff(ctx, &h.Host); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Timeout, defaultTimeout))
 	defer cancel()
 	var placementErr error

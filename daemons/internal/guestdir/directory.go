@@ -94,18 +94,35 @@ func (g *Directory) ReadDefinitions() []hardware.Definition {
 
 // Inspect is like [Directory.ReadDefinitions], but also returns the value of [hardware.Inspection.Unreadable].
 func (g *Directory) Inspect() (definitions []hardware.Definition, unreadable []string) {
+	contents := g.Read()
+	return contents.Definitions, contents.Unreadable
+}
+
+// Contents is one reading of a [Directory].
+type Contents struct {
+	Definitions []hardware.Definition // those that are readable and have PCI functions
+	Unreadable  []string              // see [hardware.Inspection.Unreadable]
+	Problem     error                 // the first reason why guests may be missing
+}
+
+// Read reads all definitions.
+func (g *Directory) Read() (c Contents) {
+	if g.path == "" {
+		return Contents{Problem: errors.New("[agent] libvirt_guest_dir is empty")}
+	}
 	domains, problems := g.readDomains(time.Time{})
 	for _, d := range domains {
 		if len(d.Addresses) > 0 {
-			definitions = append(definitions, d.Definition)
+			c.Definitions = append(c.Definitions, d.Definition)
 		}
 	}
 	for _, problem := range problems {
 		if failure, ok := errors.AsType[*unreadableError](problem); ok {
-			unreadable = append(unreadable, failure.name)
+			c.Unreadable = append(c.Unreadable, failure.name)
 		}
 	}
-	return definitions, unreadable
+	c.Problem = cmp.Or(problems...)
+	return c
 }
 
 // ListWriteTimes returns the value of [hardware.Census.Definitions].
@@ -141,6 +158,9 @@ func (g *Directory) readDomains(since time.Time) (domains []domain, problems []e
 		if err == nil {
 			d, err = readDomain(path, info)
 		}
+		if err != nil && isRemoved(path) { // Nova has undefined the guest since the directory was listed
+			continue
+		}
 		if err != nil {
 			name := strings.TrimSuffix(file.Name(), ".xml")
 			problems = append(problems, &unreadableError{name, fmt.Errorf("read guest definition %s: %w", path, err)})
@@ -150,6 +170,11 @@ func (g *Directory) readDomains(since time.Time) (domains []domain, problems []e
 		domains = append(domains, d)
 	}
 	return domains, problems
+}
+
+func isRemoved(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 func readDomain(path string, info fs.FileInfo) (domain, error) {

@@ -1,6 +1,7 @@
 package hardware
 
 import (
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -18,6 +19,8 @@ type Inspection struct {
 	Definitions []Definition `json:"definitions,omitempty"`
 	// Unreadable lists the definitions that could not be read, by file name without its extension, or has [AllDefinitions].
 	Unreadable []string `json:"unreadable_definitions,omitempty"`
+	// Notices lists the protections that are off.
+	Notices []protection.Notice `json:"notices,omitempty"`
 }
 
 // Function is a PCI function of a host.

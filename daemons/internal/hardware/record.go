@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -27,6 +28,8 @@ type Status struct {
 	Errors   []ErrorBurst `json:"errors,omitempty"`
 	// Children lists the watched virtual functions of each card, so that views can mark their devices.
 	Children map[Address][]Address `json:"children,omitempty"`
+	// Notices lists the protections that were off at the last inspection.
+	Notices []protection.Notice `json:"notices,omitempty"`
 	// Guests holds the result of [Inspection.FindGuests].
 	Guests []Guest `json:"guests,omitempty"`
 	// Mismatches holds the result of the last [Census].
@@ -52,7 +55,7 @@ func (s Status) IsEmpty() bool {
 	if s.Damage != "" {
 		return false
 	}
-	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches) == 0
+	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches)+len(s.Notices) == 0
 }
 
 // Unusable returns the functions that no new guest may get, or nil.
@@ -116,6 +119,7 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 		}
 	}
 	next.Children = next.listChildren()
+	next.Notices = in.Notices
 	return next
 }
 

@@ -40,6 +40,11 @@ func (v Invocation) checkAndPrintWarnings(c *config.Config) error {
 	if v.Advise != nil {
 		v.Advise(c, logging.NewWarningLogger(v.Stderr))
 	}
+	if v.Notices != nil {
+		for _, text := range v.Notices(c) {
+			fmt.Fprintln(v.Stderr, "notice:", text)
+		}
+	}
 	return v.check(c)
 }
 

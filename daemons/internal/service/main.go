@@ -45,6 +45,8 @@ type Invocation struct {
 	// Advise, if not nil, logs the warnings that the daemon's parts would log at startup. It is called by check-config
 	// and after HUP, but not at startup itself.
 	Advise func(*config.Config, *slog.Logger)
+	// Notices, if not nil, returns what check-config says about the host rather than the configuration.
+	Notices func(*config.Config) []string
 	// Judge, if not nil, reports which required services are missing from the configuration and which are embedded. It
 	// runs at startup and on every reload.
 	Judge func(*config.Config) deployment.Verdict

@@ -89,6 +89,7 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	}
 	v.Refuse = d.refuse
 	v.Advise = d.logWarnings
+	v.Notices = d.ListNotices
 	return service.Main(ctx, v, d.start)
 }
 

@@ -53,6 +53,11 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 		h.Note = "Device allocations are unknown: " + err.Error()
 	}
 	reported := toIdleDevices(applyDrivers(ctx, made, at))
+	applyIdentities(inspector{tree.FS, host.Drives}.Identify(devices), at)
+	applyCleanups(made, at)
+	if copied == "" { // a copy does not show what its host's agent can read
+		h.Notices = d.ListNotices(cfg)
+	}
 	h.Problems = listProblems(cfg, host, copied == "")
 	addSkippedFunctions(h, tree)
 	state.apply(h, reported, findUnusable(cfg, tree, state.devices, reported))

@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 )
 
 func (t Tool) hostShowCommand() cli.Command {
@@ -73,7 +74,7 @@ func writeHost(w io.Writer, h *fleet.HostDetails) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprint(w, formatReasons("Unschedulable", reasons), formatReasons("Problems", h.Problems))
+	_, err := fmt.Fprint(w, formatReasons("Unschedulable", reasons), formatReasons("Problems", h.Problems), formatProtectionsOff(h.ProtectionsOff))
 	return err
 }
 
@@ -141,6 +142,19 @@ func formatReasons(title string, problems []fleet.Problem) string {
 		if r.Remedy != "" {
 			fmt.Fprintf(&b, "    remedy: %s\n", cli.Printable(r.Remedy))
 		}
+	}
+	return b.String()
+}
+
+func formatProtectionsOff(all []protection.Advice) string {
+	if len(all) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("\nProtections that are off:\n")
+	for _, advice := range all {
+		fmt.Fprintf(&b, "  %s\n", cli.Printable(string(advice.Code)+": "+advice.Cause))
+		fmt.Fprintf(&b, "    consequence: %s\n    remedy: %s\n", advice.Consequence, advice.Remedy)
 	}
 	return b.String()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -64,6 +65,7 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 		Advise: func(cfg *config.Config, log *slog.Logger) {
 			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), hostOf(f.sysfs, log))
 		},
+		Notices: agentcmd.Daemon{Sysfs: f.sysfs}.ListNotices,
 	}, f.start
 }
 

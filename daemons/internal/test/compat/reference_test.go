@@ -197,6 +197,10 @@ var findingSections = []struct {
 		[]string{"daemons/internal/fleet/reason.go CodeReportFailed", "daemons/internal/hardware/inspection.go NoVFIODriver"},
 	},
 	{
+		"Protections that are off", "These [notices](../protections.md) are printed with their consequence and remedy. They are not problems.",
+		[]string{"daemons/internal/protection/notice.go NoInspection"},
+	},
+	{
 		"Report problems", "The conductor finds these in a host's report; `host show` lists them, and `host plan` those that it can foresee.\n" +
 			"A device is *held* while it is in use. The stored rows of a refused device stay unchanged.",
 		[]string{"reconcile/problem.go ReasonInvalid"},

@@ -69,6 +69,8 @@ type Host struct {
 	// Problems lists the errors that would prevent the agent from starting.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Notices lists the protections that are off.
+	Notices []string `json:"notices,omitempty"`
 	// Note describes information that was unavailable, such as device allocations.
 	Note string `json:"note,omitempty"`
 }
@@ -91,6 +93,8 @@ type Function struct {
 	Reason     string   `json:"reason"`
 	Reports    []Report `json:"reports,omitempty"`
 	Holders    []Holder `json:"holders,omitempty"`
+	Identity   Identity `json:"identity,omitzero"`
+	IsCleaned  *bool    `json:"cleaned,omitempty"` // between tenants; nil without Reports
 }
 
 // Holder describes a guest's allocation of a function or part of it.

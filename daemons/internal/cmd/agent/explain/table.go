@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 )
 
-// Table writes one line per function, followed by problems and warnings.
+// Table writes one line per function, followed by the cards' identities, problems, warnings and notices.
 func Table(w io.Writer, h *Host) error {
 	rows := [][]string{{"ADDRESS", "IDS", "NAME", "CLASS", "DRIVER", "GROUP", "NODE", "VERDICT", "REASON"}}
 	for i := range h.Functions {
@@ -32,10 +32,16 @@ func Table(w io.Writer, h *Host) error {
 	if err := cli.WriteTable(w, rows); err != nil {
 		return err
 	}
+	if cards := h.tabulateCards(); len(cards) > 1 {
+		fmt.Fprintln(w)
+		if err := cli.WriteTable(w, cards); err != nil {
+			return err
+		}
+	}
 	for _, part := range []struct {
 		title string
 		texts []string
-	}{{"An agent does not start with this configuration:", h.Problems}, {"Warnings:", h.Warnings}} {
+	}{{"An agent does not start with this configuration:", h.Problems}, {"Warnings:", h.Warnings}, {"Notices:", h.Notices}} {
 		if len(part.texts) > 0 {
 			fmt.Fprintf(w, "\n%s\n", part.title)
 		}

@@ -1,0 +1,29 @@
+package agent
+
+import (
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/daemons/internal/protection"
+)
+
+// ListNotices describes the protections that would be off for an agent with the privileges of this process. It contacts no service.
+func (d Daemon) ListNotices(cfg *config.Config) (texts []string) {
+	if drivers.OptionsOf(cfg).IsFake() {
+		return nil
+	}
+	tree := d.newTree()
+	present, _, scanErr := tree.Scan()
+	guests := guestdir.New(cfg.String("agent", "libvirt_guest_dir")).Read()
+	facts := protection.Facts{Bus: scanErr, Guests: guests.Problem, Serials: tree.CheckSerials(present)}
+	facts.CheckHost(d.Sysfs)
+	limits, err := messaging.Limits(cfg) // checkConfig reports the error
+	if caps := (staticCaps{limits.Conductor}); err == nil && !caps.SupportsObjectIndirection() {
+		facts.Census = protection.ErrLowCap
+	}
+	for _, advice := range protection.Advise(protection.List(facts)) {
+		texts = append(texts, "a protection is off: "+advice.String())
+	}
+	return texts
+}
