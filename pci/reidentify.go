@@ -57,7 +57,7 @@ type model struct {
 type group struct {
 	known   []*knownFunction
 	present []*presentFunction // in ascending address order
-	// areSlotsWeak means that the names of the slots may have shifted together with the ports.
+	// areSlotsWeak means that the names of the slots may have shifted, and that the ports cannot show it.
 	areSlotsWeak bool
 }
 
@@ -196,7 +196,8 @@ func (g *group) pairBySerial(serialOf func(*Identity) string) {
 		mayBeHidden := func(silent *presentFunction) bool {
 			return !silent.isTaken && k.mayBe(&silent.Identity) && k.seen.isInPlaceOf(silent.Sighting)
 		}
-		k.isContested = k.IsDrive && !k.seen.isInPlaceOf(p.Sighting) && slices.ContainsFunc(bearers[""], mayBeHidden)
+		hasStayed := k.seen.isInPlaceOf(p.Sighting) || k.seen.isAtPortOf(p.Sighting)
+		k.isContested = k.IsDrive && !hasStayed && slices.ContainsFunc(bearers[""], mayBeHidden)
 		if !k.isContested {
 			k.pair(p)
 		}

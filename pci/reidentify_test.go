@@ -126,6 +126,12 @@ func TestReidentify(t *testing.T) {
 		"slot names shift with their ports": {
 			"1b slot=1 port=1; 2b slot=2 port=2" + ports, "1b slot=2 port=2; 2b slot=3 port=3" + shiftedPorts, "ambiguous 1b 1b? 2b?; ambiguous 2b 1b? 2b?",
 		},
+		"raised slot names without ports": {
+			"1b slot=1; 2b slot=2", "1b slot=2; 2b slot=3", "ambiguous 1b 1b? 2b?; ambiguous 2b 1b? 2b?",
+		},
+		"reversed slot names beside a hidden drive": {
+			"1b drive=S slot=1 port=1; 2b drive=T slot=2 port=2", "1b drive=S slot=2 port=1; 2b drive= slot=1 port=2", "recognized 1b; recognized 2b",
+		},
 		"replacement in a renamed slot": {"1b dsn=a slot=1 firmware=A", "1b dsn=b slot=9 firmware=A", "replaced 1b"},
 
 		"new offset with indexes": {

@@ -17,6 +17,14 @@ func bridgePathOf(s *Sighting) string {
 	return s.Path
 }
 
+// isAtPortOf reports whether two sightings are at the same port, whatever its slot is called.
+func (s *Sighting) isAtPortOf(other *Sighting) bool {
+	if s.FirmwarePath != "" && other.FirmwarePath != "" {
+		return s.FirmwarePath == other.FirmwarePath
+	}
+	return s.isBehindBridge() && s.Path == other.Path
+}
+
 // nameChange says how the names of one kind differ between the known and the present functions of a group.
 type nameChange struct{ hasKept, hasLost, hasGained bool }
 
@@ -49,10 +57,12 @@ func (g *group) checkSlotNames(arePortsUnchanged bool) {
 	if !g.compareNames(firmwarePathOf).hasKept && g.compareNames(bridgePathOf).hasKept { // no ACPI, or new names in it
 		portOf = bridgePathOf
 	}
-	mayPortsHaveShifted := g.compareNames(portOf).mayBeShift()
+	ports := g.compareNames(portOf)
+	mayPortsHaveShifted := ports.mayBeShift()
 	maySlotsHaveShifted := g.compareNames(slotOf).mayBeShift()
 	haveOnlyPortsShifted := mayPortsHaveShifted && !arePortsUnchanged && !maySlotsHaveShifted
-	g.areSlotsWeak = mayPortsHaveShifted && maySlotsHaveShifted
+	arePortsReliable := ports.hasKept && !mayPortsHaveShifted
+	g.areSlotsWeak = maySlotsHaveShifted && !arePortsReliable
 
 	unpaired, untaken := g.listDisagreeing(portOf)
 	for _, k := range unpaired {

@@ -15,7 +15,8 @@
 // That header, the first 64 bytes of config, is read only to check that the device responds. The kernel wakes a device
 // from D3cold for that read.
 //
-// [FS.Health], [FS.PortErrors], [FS.HostUses] and [ReadVGPUTypes] read further facts on request.
+// [FS.Health], [FS.PortErrors], [FS.HostUses] and [ReadVGPUTypes] read further facts on request. So does [FS.Identify],
+// which follows the list of extended capabilities in config to the serial number.
 //
 // # Hotplug and errors
 //
