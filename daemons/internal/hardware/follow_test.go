@@ -1,6 +1,7 @@
 package hardware_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -36,5 +37,29 @@ func TestDriveWhoseFirmwareChangesItsProductID(t *testing.T) {
 	}
 	if got := outcome.Register.Follow(hidden, stored, record).Mismatches; got != nil {
 		t.Errorf("after the operator's confirmation: %+v", got)
+	}
+}
+
+func TestVirtualFunctionCannotBeIdentifiedUnderAnotherParent(t *testing.T) {
+	t.Parallel()
+	first, second := hardware.Address{Bus: 1}, hardware.Address{Bus: 1, Function: 1}
+	address := hardware.Address{Bus: 1, Slot: 2}
+	buildBus := func(parent hardware.Address) smallBus {
+		return smallBus{
+			"first":  {Address: first, Identity: pci.Identity{IDs: "10de:aaaa"}},
+			"second": {Address: second, Identity: pci.Identity{IDs: "10de:aaaa"}},
+			ownName:  {Address: address, Parent: &parent, Identity: pci.Identity{IDs: "10de:cccc"}, Selection: hardware.Selection{By: "pci"}},
+		}
+	}
+	host := smallHost{}.reboot(buildBus(first))
+	host.devices[0].Status = reconcile.StatusMaintaining
+	host = host.reboot(buildBus(second))
+
+	if host.record.FindMismatch(address) == nil {
+		t.Fatalf("%s has no mismatch, want it withheld", address)
+	}
+	err := host.register.Confirm(map[hardware.Address]*hardware.Address{address: &address}, host.record.Status)
+	if !errors.Is(err, hardware.ErrNotIdentifiable) {
+		t.Errorf("Confirm = %v, want a refusal, because the next census would ignore the answer", err)
 	}
 }

@@ -104,8 +104,9 @@ func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 	m.Detail = fmt.Sprintf("%s is absent, and %s is at its address", r.describe(), occupant.describe())
 	mayBeSameDrive := occupant.IsDrive && occupant.DriveSerial == "" && occupant.IDs != r.IDs
 	mayBeSame := !r.IsDrive || mayBeSameDrive // new firmware can change a device's IDs
-	isSameKind := (r.Parent == nil) == (occupant.Parent == nil)
-	if mayBeSame && isSameKind {
+	// A virtual function can be identified only among those of its parent.
+	isOnSameCard := r.card() == occupant.card()
+	if mayBeSame && isOnSameCard {
 		m.Candidates = []Address{r.Address}
 	}
 	return m

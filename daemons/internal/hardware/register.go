@@ -148,6 +148,11 @@ func (r *Register) Confirm(found map[Address]*Address, status Status) error {
 	return nil
 }
 
+// HasConfirmations reports whether an operator's identification awaits the next census.
+func (r *Register) HasConfirmations() bool {
+	return slices.ContainsFunc(r.Functions, func(f Registration) bool { return f.Confirmation != nil })
+}
+
 // ListUnidentified returns the registered addresses of the functions that an operator must identify.
 func (s Status) ListUnidentified() (addresses []Address) {
 	for _, m := range s.Mismatches {

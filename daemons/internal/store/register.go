@@ -101,14 +101,16 @@ func (s *Store) logCensus(ctx context.Context, host string, former hardware.Reco
 }
 
 // checkCensus refuses an inspection whose census is not the stored one, as after a restore, or whose mismatches are lost or those of
-// a dispute. The agent then sends the census again before it reports.
+// a dispute. It also refuses one while an identification awaits a census, because an agent does not know the mismatches of a
+// restored database. The agent then sends the census again before it reports.
 func (t *tx) checkCensus(ctx context.Context, host string, in *hardware.Inspection, status hardware.Status) error {
 	if in.Census == "" {
 		return nil
 	}
 	register, err := t.readRegister(ctx, host)
 	lacksEvidence := in.FullCensus != "" && register.FullDigest != in.FullCensus // as after a census to an older conductor
-	needsCensus := register.Digest != in.Census || lacksEvidence || status.Damage == hardware.NeedsCensus || status.HasDispute()
+	areMismatchesStale := status.Damage == hardware.NeedsCensus || status.HasDispute() || register.HasConfirmations()
+	needsCensus := register.Digest != in.Census || lacksEvidence || areMismatchesStale
 	if err == nil && needsCensus {
 		return &cyborg.StaleHandleError{UUID: "of host " + host, Field: hardware.FactCensus}
 	}
@@ -138,6 +140,9 @@ func (s *Store) IdentifyFunctions(ctx context.Context, host string, found map[ha
 			return err
 		}
 		if err := t.saveRegister(ctx, host, register); err != nil {
+			return err
+		}
+		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil { // so that the next period reaches checkCensus
 			return err
 		}
 		return t.appendAudit(ctx, e)

@@ -39,7 +39,8 @@ func (s *session) identifyDevices(ctx context.Context) error {
 	if s.Format() == "json" {
 		return cli.WriteJSON(s.Stdout, map[string]any{"host": host, "identified": found})
 	}
-	_, err = fmt.Fprintf(s.Stdout, "identified %d device(s); the next report of host %s moves them\n", len(found), cli.Printable(host))
+	_, err = fmt.Fprintf(s.Stdout, "identified %d device(s); the next report of host %s moves them, unless its bus changes first; check with %s host show %s\n",
+		len(found), cli.Printable(host), Program, cli.Printable(host))
 	return err
 }
 

@@ -140,3 +140,25 @@ func TestHoldersKeepTheirVirtualFunctions(t *testing.T) {
 		})
 	}
 }
+
+// The agent has seen the mismatches end, so it sends no census by itself.
+func TestIdentificationTakesEffectInARestoredDatabase(t *testing.T) {
+	runGPUs(t, []string{"1b", "2b"}, func(b bay) {
+		identify := func() {
+			b.mustManage("device", "identify", "cn1", onBus("1b")+"="+onBus("2b"))
+			b.Pass(3 * time.Minute)
+		}
+		server := b.Boot(b.at("1b"))
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		restoreDatabase, restorePlacement := b.Backup(), b.BackupPlacement()
+		identify()
+		restoreDatabase()
+		restorePlacement()
+		b.Pass(5 * time.Minute)
+		b.wantRefusal(server)
+
+		identify()
+		b.wantStart(server, onBus("2b"))
+		b.wantFree("3b")
+	})
+}
