@@ -16,10 +16,16 @@ const (
 	listPattern = `\$\{?[@*#]|\$\{!|\bfor\s+\w+\s*(;|\n|\sdo\b)|\b(shift|getopts|BASH_ARGV)\b|\$\{?argv`
 	// hiddenCodePattern matches eval and the inclusion of a file. Such code sees the same parameters.
 	hiddenCodePattern = `(^|[\s;&|(])(\.|source|eval)\s`
-	// functionPattern matches the definition of a function, whose numbered parameters are its own.
-	functionPattern = `\w\s*\(\s*\)|\bfunction\s`
 	// joinedPattern matches "$0" "$@", with which a script restores its first argument.
 	joinedPattern = `\$\{?0\}?"? +"?\$\{?[@*]`
+)
+
+// The syntax of env -S, which splits one string into a command line.
+const (
+	// splitOptionPattern matches the option, and captures the string if it is in the same word.
+	splitOptionPattern = `(?s)^(?:-[iv]*S|--split-string=?)(.*)`
+	// quotedWordPattern matches one word of the string.
+	quotedWordPattern = `(?:'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+`
 )
 
 // planRuns returns the command lines that together clean all addresses, of which there is at least one.
@@ -35,21 +41,32 @@ func planRuns(command, addresses []string) [][]string {
 	use := analyzeScript(script)
 	last := len(addresses) - 1
 	readsFixedCount := !use.readsList && use.readsAny()
-	numbersAllFromZero := readsFixedCount && use.readsZero && use.highest == last && !use.hasFunction
+	mayCountFromZero := use.readsZero && use.highest > 0
 	zero := addresses[0]
 	switch {
-	case use.isJoined, numbersAllFromZero && last > 0:
+	case use.isJoined:
 		return unchanged
+	case readsFixedCount && mayCountFromZero && use.highest >= last:
+		return planRotatedRuns(command, addresses)
 	case readsFixedCount && use.highest < len(addresses): // one run cannot reach every member of a set
 		var runs [][]string
 		for _, address := range addresses {
 			runs = append(runs, slices.Concat(command, []string{address, address}))
 		}
 		return runs
-	case use.readsZero && use.highest > 0: // the script then sees every address, whether it counts from $0 or from $1
+	case mayCountFromZero: // the script then sees every address, whether it counts from $0 or from $1
 		zero = addresses[last]
 	}
 	return [][]string{slices.Concat(command, []string{zero}, addresses)}
+}
+
+// planRotatedRuns returns one run for each address, so that every parameter gets every address once. The text of a script
+// does not tell which parameters it cleans: compare "reset $0 $1" with "echo $0; reset $1".
+func planRotatedRuns(command, addresses []string) (runs [][]string) {
+	for i := range addresses {
+		runs = append(runs, slices.Concat(command, addresses[i:], addresses[:i+1]))
+	}
+	return runs
 }
 
 // ignoresAddresses reports whether a command is an inline script that reads no parameter, such as sh -c /path/to/program.
@@ -60,11 +77,10 @@ func ignoresAddresses(command []string) bool {
 
 // parameterUse says which parameters a script mentions. Quoting is ignored, so the script may read fewer.
 type parameterUse struct {
-	readsZero   bool
-	highest     int // the highest numbered parameter
-	readsList   bool
-	hasFunction bool
-	isJoined    bool // the arguments appear only directly after $0
+	readsZero bool
+	highest   int // the highest numbered parameter
+	readsList bool
+	isJoined  bool // the arguments appear only directly after $0
 }
 
 func (u parameterUse) readsArguments() bool { return u.readsList || u.highest > 0 }
@@ -73,7 +89,6 @@ func (u parameterUse) readsAny() bool { return u.readsZero || u.readsArguments()
 
 func analyzeScript(script string) parameterUse {
 	use := findParameters(script)
-	use.hasFunction = regexp.MustCompile(functionPattern).MatchString(script)
 	rest := regexp.MustCompile(joinedPattern).ReplaceAllString(script, "")
 	use.isJoined = rest != script && !findParameters(rest).readsArguments()
 	return use
@@ -95,6 +110,7 @@ func findParameters(script string) parameterUse {
 // findInlineScript returns the script of a command whose next word would become a shell's $0. The shell may follow a wrapper,
 // such as env, timeout or busybox. A program of another name counts as a shell if its script has a $ and reads parameters.
 func findInlineScript(command []string) (script string, isInline bool) {
+	command = splitEnvString(command)
 	for i, word := range command {
 		name := filepath.Base(word)
 		script, operands, hasScript := parseShellArguments(command[i+1:])
@@ -109,6 +125,31 @@ func findInlineScript(command []string) (script string, isInline bool) {
 		}
 	}
 	return "", false
+}
+
+// splitEnvString replaces the string of env -S with its words. Escapes remain, so the result is only fit for analysis.
+func splitEnvString(command []string) []string {
+	env := slices.IndexFunc(command, func(word string) bool { return filepath.Base(word) == "env" })
+	if env < 0 {
+		return command
+	}
+	splitOption := regexp.MustCompile(splitOptionPattern)
+	offset := slices.IndexFunc(command[env:], splitOption.MatchString)
+	if offset < 0 {
+		return command
+	}
+	option := env + offset
+	text := splitOption.FindStringSubmatch(command[option])[1]
+	rest := command[option+1:]
+	if text == "" && len(rest) > 0 {
+		text = rest[0]
+		rest = rest[1:]
+	}
+	words := regexp.MustCompile(quotedWordPattern).FindAllString(text, -1)
+	for i, word := range words {
+		words[i] = strings.Trim(word, `'"`)
+	}
+	return slices.Concat(command[:option], words, rest)
 }
 
 func isShell(name string) bool {

@@ -53,14 +53,44 @@ func TestInlineScriptCleansEveryCardHoweverItReadsThem(t *testing.T) {
 		`echo $0`, `echo "${0}"`, `echo "$0" "$@"`, `for a in $0 $*; do echo $a; done`, `f() { echo $1; }; f $0`,
 		`: "$0 starts"; for a; do echo $a; done`, `: "$0 $*"; for a; do echo $a; done`, `echo "$@" | awk '{print $0}'`,
 		`. ` + included, `: $0; . ` + included, `. /dev/null; echo $0`, `eval echo $0`,
+		`: $0; echo $1`, `echo $0; : $1`, `echo - - $0 | awk '{print $3}'`,
 	} {
 		expectCleaned(t, []string{"/bin/sh", "-c", script}, "a")
 		expectCleaned(t, []string{"/bin/sh", "-c", script}, "a", "b")
 		expectCleaned(t, []string{"/bin/sh", "-c", script}, "a", "b", "c")
 	}
-	expectCleaned(t, []string{"/bin/sh", "-c", `echo $0 $1`}, "a", "b")
 	expectCleaned(t, []string{"/bin/sh", "-c", `: $#; echo $0 $1`}, "a", "b")
 	expectCleaned(t, []string{"/bin/sh", "-c", `echo a b`}, "a", "b")
+}
+
+func TestScriptThatCountsFromZeroGetsTheWholeSetInEveryRun(t *testing.T) {
+	t.Parallel()
+	const script = "reset $0 $1"
+	want := [][]string{{"sh", "-c", script, "a", "b", "a"}, {"sh", "-c", script, "b", "a", "b"}}
+	if got := planRuns([]string{"sh", "-c", script}, []string{"a", "b"}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got the runs %q, want %q", got, want)
+	}
+}
+
+func TestInlineLoopCleansEveryCardIfEnvSplitsTheCommand(t *testing.T) {
+	t.Parallel()
+	const loop = `for a; do echo "$a"; done`
+	const line = "sh -ec '" + loop + "'"
+	for _, arguments := range [][]string{
+		{"-S", line},
+		{"-S" + line},
+		{"--split-string=" + line},
+		{"-u", "A", "-S", "B='c d' " + line},
+		{"-S", line + " name"},
+		{"-S", line, "name"},
+		{"-S", "sh -ec", loop},
+		{"-S", `sh -c "echo \"\$@\""`},
+		{"-S", "echo"},
+	} {
+		command := append([]string{"/usr/bin/env"}, arguments...)
+		expectCleaned(t, command, "a")
+		expectCleaned(t, command, "a", "b")
+	}
 }
 
 func TestOnlyAnInlineScriptGetsAnExtraWord(t *testing.T) {
