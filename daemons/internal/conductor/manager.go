@@ -158,9 +158,9 @@ type Manager struct {
 	backlog    pendingEvents // the events of a previous conductor
 	hasBacklog bool
 
-	// Only [Manager.RemindAgents] uses the next two fields.
+	// Only [Manager.RemindAgents] uses the next three fields.
 	capLogged bool            // the RPC cap that blocks NVMe binds has been logged
-	busyHosts map[string]bool // hosts on which the last RemindAgents saw a running cleanup command
+	begun     begunCleanups   // as of the last call
 	overdue   map[string]bool // UUIDs of the drives whose overdue erase has been logged
 
 	programming chan struct{} // semaphore with one element per FPGA being programmed

@@ -168,6 +168,22 @@ func TestInterruptedCommandsResumeFirstAndKeepTheirLeases(t *testing.T) {
 	})
 }
 
+func TestInterruptedCleanupIsNotOverdueAfterWaitingForAnother(t *testing.T) {
+	withQueueHost(t, 5*time.Minute, func(h *queueHost) {
+		h.restart("cleanup_concurrency = 8")
+		h.Pass(time.Minute)
+		h.restart("")
+		h.backdate(reconcile.StateCleaning)
+		h.Pass(h.duration + 2*time.Minute)
+		h.expectCards(reconcile.StateCleaning, queuedCards-1)
+		h.expectNoProblem()
+
+		h.restart("cleanup_concurrency = 8")
+		h.Pass(h.duration + time.Minute)
+		h.expectCards(reconcile.StateAvailable, queuedCards)
+	})
+}
+
 func TestFailingCardDoesNotStopTheQueue(t *testing.T) {
 	withQueueHost(t, time.Second, func(h *queueHost) {
 		h.broken = "0000:13:00.0"
