@@ -179,7 +179,9 @@ func overrideEndsWithNextBind(t *testing.T, target Target) {
 	if got := f.drives()[0]; got.WaitReason != "reason" || got.Instance != instance {
 		t.Errorf("listed as %+v", got)
 	}
+	f.wantCleanupBlocked(d.UUID, true)
 	f.ok(f.AllowErase(f.ctx, d.UUID, store.AuditEntry{ID: uuid.NewString()}))
+	f.wantCleanupBlocked(d.UUID, false)
 	f.ok(f.SetEraseWait(f.ctx, d.UUID, instance, "a concurrent check"))
 	if !f.readCandidate(d).Allowed {
 		t.Error("the override was lost")

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -66,6 +67,9 @@ func sweeps(t *testing.T, target Target) {
 	if f.ok(err); !hasCleanup(cleanups, ds[2].UUID, reconcile.StatePendingCleaning) {
 		t.Errorf("pending cleanups: %+v", cleanups)
 	}
+	if !slices.ContainsFunc(cleanups, func(c store.PendingCleanup) bool { return c.UUID == d.UUID && c.Type == d.Type }) {
+		t.Errorf("got the pending cleanups %+v, want %s with the type %s", cleanups, d.UUID, d.Type)
+	}
 	f.leaks(bound, past, future)
 }
 
@@ -118,6 +122,15 @@ func holds(qs []arq.Request, q arq.Request) bool {
 		}
 	}
 	return false
+}
+
+func (f *fixture) wantCleanupBlocked(device string, want bool) {
+	f.Helper()
+	blocked, err := f.BlockedCleanups(f.ctx)
+	f.ok(err)
+	if slices.Contains(blocked, device) != want {
+		f.Errorf("got the blocked cleanups %q, want %s listed: %t", blocked, device, want)
+	}
 }
 
 func hasCleanup(cs []store.PendingCleanup, device string, state reconcile.DeviceState) bool {
