@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -26,7 +27,7 @@ func (s *Services) adoptCleanupRecords() error {
 	if isNew && !isConfigured { // any records in the default directory belong to another installation
 		return os.Mkdir(to, 0o700)
 	}
-	count, err := copyRecords(from, to)
+	count, err := copyRecords(from, to, s.log)
 	if err != nil {
 		return fmt.Errorf("copy the cleanup records from %s: %w", from, err)
 	}
@@ -42,11 +43,14 @@ func isMissing(path string) bool {
 }
 
 // copyRecords creates the directory to, which appears only when it is complete.
-func copyRecords(from, to string) (count int, err error) {
+func copyRecords(from, to string, log *slog.Logger) (count int, err error) {
 	files, err := os.ReadDir(from)
-	// This user cannot have kept records in a directory that it may not read.
-	wasNeverUsed := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)
-	if err != nil && !wasNeverUsed {
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+	case errors.Is(err, fs.ErrPermission): // usually the directory of cyborg-agent, which must not prevent a start
+		log.Warn("cannot look for cleanup records of an earlier release; only their copies in the database are used", "error", err,
+			"remedy", "if this installation kept records there, stop it and copy the files of "+from+" to "+to)
+	case err != nil:
 		return 0, err
 	}
 	partial := to + ".new"
