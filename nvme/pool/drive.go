@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -45,6 +46,7 @@ type periodState struct {
 
 	// While the drive is pending or cleaning:
 	isEraseGranted  bool      // the ledger has accepted the last call of Begin
+	isRefusalLogged bool      // a refusal by the ledger has been logged as a warning
 	wasRebound      bool      // the erase has bound the controller again
 	blockedSince    time.Time // when the host or the drive began to block the erase
 	unreturnedSince time.Time // when the released drive was first seen idle on another driver
@@ -115,6 +117,26 @@ func (d *driveState) setActivity(a Activity) {
 func (m *Manager) setReason(address pci.Address, reason string) {
 	m.updateDrive(address, func(d *driveState) { d.blockedSince = time.Time{} })
 	m.showReason(address, reason)
+}
+
+// setRefusal is like setReason for an erase that the ledger has refused. It warns only after [erasepolicy.OrdinaryWait].
+func (m *Manager) setRefusal(address pci.Address, reason string) {
+	var before driveState
+	var isOverdue bool
+	m.updateDrive(address, func(d *driveState) {
+		before = *d
+		isOverdue = time.Since(d.Since) >= erasepolicy.OrdinaryWait
+		d.blockedSince = time.Time{}
+		d.Reason = reason
+		d.isRefusalLogged = isOverdue
+	})
+	isNew := before.Reason != reason
+	switch {
+	case isOverdue && (isNew || !before.isRefusalLogged):
+		m.log.Warn("nvme drive is unschedulable", "address", before.Address, "serial", before.Serial, "reason", reason)
+	case isNew:
+		m.log.Info("nvme erase postponed", "address", before.Address, "serial", before.Serial, "reason", erasepolicy.OmitRemedy(reason))
+	}
 }
 
 // setBlocked records in the status why a drive cannot be erased now, and returns how long it has been blocked.

@@ -149,7 +149,7 @@ func (j *job) holdForOwner(ctx context.Context) {
 func (j *job) handleRefusal(ctx context.Context, refused *RefusedError) {
 	c := &j.saved
 	if needsErase(refused.State) { // otherwise the snapshot was out of date
-		j.setReason(j.address, "on hold: "+refused.Reason)
+		j.setRefusal(j.address, "on hold: "+refused.Reason)
 	}
 	j.commitOrLog(c, attemptDropped())
 	if j.hasArchive() && c.archivedForm() != j.entry.SavedState { // an operator's consent needs the token
