@@ -107,7 +107,7 @@ packages:
   # the fields of a drive's saved state that the conductor reads too. Out of scope: the other fields.
   internal/drivestate: []
   # decides whether a device may be erased, on the host and on the conductor. Out of scope: I/O.
-  internal/erasepolicy: [nvme]
+  internal/erasepolicy: [internal/cardserial, nvme]
   # makes text from hardware safe to store. Out of scope: reading it.
   internal/hwtext: []
   # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.

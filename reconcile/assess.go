@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // Assess decides which units of a host are schedulable, and why the others are not. It returns one result for each
@@ -193,6 +194,7 @@ func (a *assessment) countUnits(c *Capacity) {
 	}
 	if c.Blocked {
 		c.Reserved = c.Total
+		a.addGuestsOfUncleanedCard(c)
 		return
 	}
 
@@ -210,6 +212,24 @@ func (a *assessment) countUnits(c *Capacity) {
 	c.Free = max(0, units-c.Used-n.unbindable-n.countStarting()-c.Withholding.Manual)
 	if p.IsSet() && c.Free < units { // an operator has reserved a part of it
 		c.Free = 0
+	}
+}
+
+// addGuestsOfUncleanedCard names the guests without an ARQ of a card that awaits its cleanup. Such a guest is the reason
+// for the cleanup, and delays it.
+func (a *assessment) addGuestsOfUncleanedCard(c *Capacity) {
+	if len(a.Guests) == 0 || c.Device.Type == arq.DeviceTypeNVMe || !c.Has(CauseErasePending) {
+		return
+	}
+	for _, h := range c.Deployable.Handles {
+		use, isFunction := useOf(&h)
+		for i := range a.Guests {
+			if guest := &a.Guests[i]; isFunction && slices.Contains(guest.Functions, use.Address) {
+				holder := Holder{Instance: strings.ToLower(guest.Instance)}
+				blocker := &Blocker{Holder: holder, Address: use.Address, Conflict: pci.ConflictFunction, Guest: guest}
+				c.addCause(Cause{Code: CauseGuest, Units: 1, Blocker: blocker})
+			}
+		}
 	}
 }
 

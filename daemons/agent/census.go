@@ -30,6 +30,8 @@ type censusState struct {
 	// mismatches holds the conductor's last answer. While there are any, every report sends a census.
 	mismatches   []hardware.Mismatch
 	renumberings hardware.Renumberings
+	// functions holds the identities of the last scan, whether or not they were sent.
+	functions []hardware.Entry
 }
 
 // errStaleCensus means that the conductor does not have the census that the agent last sent.
@@ -52,6 +54,7 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 		return a.claimHostName(ctx, &hardware.Census{})
 	}
 	census := a.takeCensus(scan().present)
+	state.functions = census.Functions
 	if err := a.claimHostName(ctx, &census); err != nil {
 		return err
 	}

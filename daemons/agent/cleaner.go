@@ -8,7 +8,8 @@ import (
 )
 
 // Cleaner is an optional interface for a [Driver] whose devices keep a guest's data. No guest gets such a device until
-// CleanDevice has succeeded: once when the device is new, and again after every guest.
+// CleanDevice has succeeded: once when the device is new, and again after every guest. A free device is also cleaned again
+// after an absence from the PCI bus, and after a boot unless it has a serial number.
 //
 // A device is cleaned as a whole, so it must have exactly one accelerator and no mediated devices. Devices that do not
 // meet this requirement are not given to guests. If the driver is also a [Custodian], the agent does not call

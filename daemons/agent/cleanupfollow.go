@@ -17,9 +17,7 @@ import (
 
 // followCleanedDevices does nothing unless the agent runs a [Cleaner] and has read the stored devices.
 func (a *Agent) followCleanedDevices(have *reconcile.Inventory) error {
-	a.cleanups.mu.Lock()
-	store := a.cleanups.store
-	a.cleanups.mu.Unlock()
+	store := a.cleanups.findStore()
 	if store == nil || have == nil || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
 	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
@@ -26,6 +28,7 @@ import (
 const (
 	cleanupTries   = 5
 	cleanupTimeout = time.Hour        // per call of CleanDevice
+	returnWait     = time.Minute      // for the functions that a cleanup has taken off the bus
 	leaseRenewal   = 20 * time.Second // leases expire after 90 s
 )
 
@@ -37,6 +40,7 @@ func cleanupBackoff() backoff.Policy {
 type cleanupJob struct {
 	cleaner   Cleaner
 	conductor ledger.Conductor
+	jobs      *cleanupJobs
 	store     *ownerStore
 	record    pool.Custody
 	snapshot  pool.Snapshot
@@ -60,6 +64,9 @@ func (j *cleanupJob) run(ctx context.Context) error {
 	if err := j.waitForTurn(ctx); err != nil {
 		return err
 	}
+	if err := j.checkNoNewGuest(j.store.read(j.target.Address).Custody); err != nil {
+		return err
+	}
 	attempt := j.chooseAttempt()
 	if err := pool.BeginErase(ctx, j.conductor, pool.Erasure{
 		Device: j.target.UUID, Attempt: attempt, Tenancies: j.record.Tenancies, Snapshot: j.snapshot,
@@ -67,11 +74,12 @@ func (j *cleanupJob) run(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+	j.jobs.endWait(j.target.UUID)
 	j.log.Info("device cleanup started", "resumed", j.isResumed)
 	leased, cancel := context.WithCancelCause(ctx)
 	var renewal sync.WaitGroup
 	renewal.Go(func() { cancel(j.renewLease(leased, attempt)) })
-	failure, err := j.cleanWithRetries(leased)
+	failure, err := j.resetDevice(leased)
 	cancel(nil)
 	renewal.Wait()
 	if err != nil {
@@ -99,27 +107,28 @@ func (j *cleanupJob) waiverAdvice() string {
 // saveOutcome updates the device's record, which must happen before the conductor learns of the outcome.
 func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 	entry := j.snapshot.Entries[j.target.Address]
-	if j.stateDir != "" { // a restored database must not revive the attempt
-		if err := statedir.Remove(j.attemptFile()); err != nil {
-			return err
-		}
+	if err := j.store.removeAttempt(j.target.Address); err != nil { // a restored database must not revive the attempt
+		return err
 	}
+	var overtaken error
 	record, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *ownerRecord) {
 		if failure != nil {
 			c.MarkFailed()
 			return
 		}
+		if overtaken = j.checkNoNewGuest(c.Custody); overtaken != nil {
+			return
+		}
 		c.markErased(entry)
-		if len(j.absent) > 0 {
-			// The record stays dirty, in case the set is complete again before it is removed. Its owners have been cleared.
-			c.Tenancies = []pool.Tenancy{{IsWaived: true}}
+		if len(j.absent) > 0 { // the set may be complete again before it is removed
+			c.Gap = erasepolicy.GapAbsence
 		}
 	})
 	if err == nil && j.snapshot.Archive == pool.ArchiveIncluded {
 		entry.SavedState = "" // the report has replaced it
 		archiveRecord(ctx, j.conductor, entry, record, j.log)
 	}
-	return err
+	return cmp.Or(err, overtaken)
 }
 
 // reportLostFailure moves the device back to the failed state without touching it.
@@ -136,6 +145,28 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 	}
 	_, err := j.store.observe(j.target.Address, pool.Entry{State: nvme.Failed}, pool.ArchiveAbsent)
 	return err
+}
+
+// resetDevice is like cleanWithRetries, but keeps reports from counting the card as absent meanwhile. A cleaner may
+// return before its card is back on the bus, so the reset lasts until then.
+func (j *cleanupJob) resetDevice(ctx context.Context) (failure, err error) {
+	endReset, err := j.jobs.resets.lock(ctx, j.target.Address, cleanupTries*cleanupTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer endReset()
+	isAway := func(function pci.Address) bool { return isAbsent(j.sysfs, function) }
+	present := slices.DeleteFunc(slices.Clone(j.functions), isAway)
+	if failure, err = j.cleanWithRetries(ctx); failure != nil || err != nil {
+		return failure, err
+	}
+	deadline := time.Now().Add(returnWait)
+	for slices.ContainsFunc(present, isAway) && time.Now().Before(deadline) {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
 // cleanWithRetries calls the cleaner until it succeeds or the tries run out. The failure result is the cleaner's last
@@ -187,14 +218,14 @@ func (j *cleanupJob) waitUntilUnused(ctx context.Context) error {
 func (j *cleanupJob) checkUnused(ctx context.Context) error {
 	for _, address := range j.functions {
 		if isOpen, err := sysfs.IsOpenInVFIO(j.sysfs, address); err != nil {
-			return fmt.Errorf("check whether a guest has %s open: %w", address, err)
+			return useCheckError{fmt.Errorf("check whether a guest has %s open: %w", address, err)}
 		} else if isOpen {
 			return fmt.Errorf("a guest has %s open", address)
 		}
 	}
 	if detector, ok := j.cleaner.(UseDetector); ok {
 		if isUsed, err := detector.IsInUse(ctx, j.target); err != nil {
-			return fmt.Errorf("check whether the device is in use: %w", err)
+			return useCheckError{fmt.Errorf("check whether the device is in use: %w", err)}
 		} else if isUsed {
 			return errors.New("the driver reports that the device is in use")
 		}
@@ -223,9 +254,12 @@ func (j *cleanupJob) attemptFile() string {
 	return filepath.Join(j.stateDir, j.target.Address.String()+attemptFile)
 }
 
-// renewLease renews the attempt's lease periodically until ctx ends or the lease is lost.
+// renewLease renews the attempt's lease periodically until ctx ends, the lease is lost, or the device gets a guest.
 func (j *cleanupJob) renewLease(ctx context.Context, attempt string) error {
 	for backoff.Sleep(ctx, leaseRenewal) == nil {
+		if err := j.checkNoNewGuest(j.store.read(j.target.Address).Custody); err != nil {
+			return err
+		}
 		if err := j.conductor.Begin(ctx, j.target.UUID, attempt); isCleanupRefused(err) {
 			return err
 		}

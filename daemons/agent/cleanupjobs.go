@@ -28,7 +28,10 @@ type cleanupJobs struct {
 	running map[string]bool                 // by device UUID; false for a job that has finished
 	drivers map[string]Driver               // driver that cleans each device, by device UUID
 	status  map[deviceKey]string            // last status of each device, kept to avoid repeated log messages
+	waits   map[string]cleanupWait          // by device UUID
 
+	resets lockTable[pci.Address] // held while a device's cleaner runs
+	watch  watchState
 	store  *ownerStore    // nil until the agent runs
 	reader *ledger.Reader // used only by reports
 }
@@ -50,6 +53,7 @@ func (a *Agent) startCleaners(ctx context.Context) (wait func(), err error) {
 	defer c.mu.Unlock()
 	c.running = map[string]bool{}
 	c.drivers = map[string]Driver{}
+	c.waits = map[string]cleanupWait{}
 	c.store = &ownerStore{dir: a.cfg.StateDir}
 	c.reader = &ledger.Reader{Records: a.conductorLedger().Records, Log: a.log}
 	c.spawn = func(job func(context.Context)) { jobs.Go(func() { job(ctx) }) }
@@ -81,14 +85,13 @@ func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found
 	reader := a.cleanups.reader
 	store := a.cleanups.store
 	a.cleanups.mu.Unlock()
-	if have == nil || reader == nil || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
+	if have == nil || reader == nil || len(found.cleaners) == 0 || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
 		return pool.Snapshot{}
 	}
 	rows := map[pci.Address]*reconcile.Device{}
 	isRecordLost := false
 	for key, row := range indexDevices(have) {
-		hasCleaner := isCleaner(found.cleaners[key]) || found.byFunction[key].driver != nil
-		if key.text == "" && row.NeedsCleanup() && hasCleaner {
+		if key.text == "" && row.NeedsCleanup() && found.hasCleaner(key.pci) {
 			rows[key.pci] = row
 			isRecordLost = isRecordLost || store.read(key.pci).IsPartial
 		}
@@ -135,7 +138,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *re
 		}
 		record = store.read(address)
 		if snapshot.Archive == pool.ArchiveIncluded {
-			archiveRecord(ctx, conductor, entry, record.Custody, a.log)
+			archiveRecord(ctx, conductor, entry, record, a.log)
 		}
 	}
 	job := a.newCleanupJob(match, row)
@@ -143,8 +146,14 @@ func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *re
 	job.store = store
 	job.record = record.Custody
 	job.snapshot = snapshot
+	return a.takeCleanupStep(ctx, job, record)
+}
 
-	facts := cleanupFacts(record, entry, snapshot)
+func (a *Agent) takeCleanupStep(ctx context.Context, job *cleanupJob, record ownerRecord) error {
+	entry := job.snapshot.Entries[job.target.Address]
+	guestErr := a.cleanups.watch.checkNoDefinedGuest(job.target.Address, &record)
+	facts := cleanupFacts(record, entry, job.snapshot)
+	facts.HasGuest = guestErr != nil
 	switch erasepolicy.DecideOnHost(facts) {
 	case erasepolicy.StartErase, erasepolicy.ResumeErase:
 		a.startCleanupJob(job, job.run)
@@ -152,17 +161,21 @@ func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *re
 		a.startCleanupJob(job, job.reportLostFailure)
 	case erasepolicy.MarkDirty:
 		a.requestResync()
-		return conductor.MarkDirty(ctx, row.UUID, "its agent has recorded no cleanup since its last owner")
+		job.log.Info("free device needs another cleanup", "reason", record.Gap.Describe())
+		return job.conductor.MarkDirty(ctx, job.target.UUID, record.Gap.Describe())
+	case erasepolicy.WaitForGuest:
+		a.notePostponed(ctx, job, guestErr)
 	case erasepolicy.WaitForCopy:
-		return a.waitForCopy(job, facts)
+		return a.waitForCopy(ctx, job, facts)
 	case erasepolicy.WaitForOwner:
 		i, _ := facts.FindProtectedOwner()
-		a.notePostponed(job, facts.Owners[i].DescribeWait(job.waiverAdvice()))
+		a.notePostponed(ctx, job, errors.New(facts.Owners[i].DescribeWait(job.waiverAdvice())))
 	case erasepolicy.ReportContradiction:
 		if entry.State != nvme.Available { // a bind may be in progress
-			a.notePostponed(job, "it is bound to an accelerator request")
+			a.notePostponed(ctx, job, errors.New("it is bound to an accelerator request"))
 		}
 	default: // Keep; the other actions apply only to drives
+		a.cleanups.endWait(job.target.UUID)
 	}
 	return nil
 }
@@ -174,7 +187,7 @@ func cleanupFacts(record ownerRecord, entry pool.Entry, snapshot pool.Snapshot) 
 		HasHolder:       entry.HasOwner,
 		IsRecordLost:    record.IsPartial,
 		Copy:            erasepolicy.CopyStatus(snapshot.Archive),
-		IsDirty:         !record.IsClean(),
+		IsDirty:         !record.isClean(),
 		IsFailureLost:   record.IsFailureLost,
 		CanVerifyOwners: true, // pool.BeginErase finds out if the conductor is too old for that
 	}
@@ -196,23 +209,20 @@ func cleanupFacts(record ownerRecord, entry pool.Entry, snapshot pool.Snapshot) 
 
 // waitForCopy reports a device that waits for the conductor's copy of its record. It returns an error for an available
 // device, which must not be published as clean.
-func (a *Agent) waitForCopy(job *cleanupJob, facts erasepolicy.HostFacts) error {
+func (a *Agent) waitForCopy(ctx context.Context, job *cleanupJob, facts erasepolicy.HostFacts) error {
 	if facts.State == nvme.Available && !facts.IsDirty {
 		return errors.New("cannot read the device's owners from the conductor, and this host has no complete record of them")
 	}
 	isLongWait := facts.Copy == erasepolicy.CopyFailing && !facts.State.InService()
-	if isLongWait && a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, "on hold") {
+	if !isLongWait {
+		return nil
+	}
+	a.sendWait(ctx, job, "its host has no complete record of its owners, and cannot read the conductor's copy; see the agent's log", false)
+	if a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, "on hold") {
 		a.log.Warn("cleanup is on hold: this host has no complete record of the device's owners, and the conductor's copy is unreadable",
 			"device", job.target.UUID, "remedy", `fix the error in the warning "reading drive records from the conductor failed"`)
 	}
 	return nil
-}
-
-// notePostponed logs why a cleanup waits, unless the reason is unchanged.
-func (a *Agent) notePostponed(job *cleanupJob, reason string) {
-	if a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, reason) {
-		job.log.Warn("device cleanup postponed", "reason", reason)
-	}
 }
 
 // noteUnstored records that the database lacks a [Cleaner]'s device, so that its new row does not look like a release.
@@ -220,14 +230,19 @@ func (a *Agent) noteUnstored(key deviceKey) error {
 	if a.cleanups.noteStatus(key, "new") {
 		a.requestResync() // this report stores the device, and the next one starts its cleanup
 	}
-	a.cleanups.mu.Lock()
-	store := a.cleanups.store
-	a.cleanups.mu.Unlock()
+	store := a.cleanups.findStore()
 	if store == nil {
 		return nil
 	}
 	_, err := store.observe(key.pci, pool.Entry{}, pool.ArchiveAbsent)
 	return err
+}
+
+// findStore returns nil until the agent runs.
+func (c *cleanupJobs) findStore() *ownerStore {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.store
 }
 
 // noteDriver records which driver cleans a device. It returns nil if the agent is not running.
@@ -258,9 +273,12 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 			c.noteStatus(deviceKey{pci: job.target.Address}, "finished")
 			a.requestResync() // the next report publishes the device
 		} else if errors.Is(err, errQueued) {
+			if c.endWait(job.target.UUID) {
+				a.sendWait(ctx, job, "", false)
+			}
 			a.noteQueued(job)
 		} else if ctx.Err() == nil {
-			a.notePostponed(job, err.Error())
+			a.notePostponed(ctx, job, err)
 		}
 	})
 }
@@ -272,7 +290,7 @@ func (a *Agent) newCleanupJob(match functionMatch, row *reconcile.Device) *clean
 	job := &cleanupJob{
 		target: CleanupTarget{UUID: row.UUID, Address: address}, absent: match.absent, turn: newTurn(match.driver),
 		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: a.sysfsRoot(),
-		log: a.log.With("driver", match.driver.Name(), "device", row.UUID, "address", address.String()),
+		jobs: &a.cleanups, log: a.log.With("driver", match.driver.Name(), "device", row.UUID, "address", address.String()),
 	}
 	job.functions = append(job.functions, address)
 	for _, p := range row.Deployables {

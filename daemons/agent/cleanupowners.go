@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
@@ -43,28 +45,43 @@ type ownerRecord struct {
 	Device string `json:"device_uuid,omitempty"`
 	// IsPartial is true until the record has been merged with the conductor's copy, which may name other owners.
 	IsPartial bool `json:"partial,omitempty"`
+	// Sighting and Gap hold the results of [erasepolicy.FindGap]. The first gap stays until the next cleanup.
+	Sighting erasepolicy.Sighting `json:"sighting,omitzero"`
+	Gap      erasepolicy.Gap      `json:"gap,omitempty"`
 }
 
-// mergeWithCopy returns the conductor's copy with this record's owners and failure added. An operator must give any
+func (r *ownerRecord) isClean() bool { return r.IsClean() && r.Gap == erasepolicy.NoGap }
+
+// mergeWithCopy returns the conductor's copy with this record's owners, failure and gap added. An operator must give any
 // consent again, because it did not cover the owners in the copy.
 func (r ownerRecord) mergeWithCopy(savedState string) ownerRecord {
-	var c pool.Custody
-	if json.Unmarshal([]byte(savedState), &c) != nil { // the conductor has no copy
-		return ownerRecord{Custody: r.Custody}
+	c := decodeRecord(savedState)
+	if c.IsPartial { // the conductor has no copy, or a damaged one
+		r.IsPartial = false
+		r.Gap = cmp.Or(r.Gap, c.Gap)
+		return r
 	}
 	for _, t := range r.Tenancies {
+		if isGuestOwner(t) {
+			c.addGuest(t)
+			continue
+		}
 		c.Observe(pool.Entry{Device: t.Device, State: nvme.Allocated, HasOwner: true, Owner: t.Owner, Binding: t.Binding})
 	}
 	if r.Failed {
 		c.MarkFailed()
 		c.IsFailureLost = r.IsFailureLost
 	}
-	return ownerRecord{Custody: c}
+	between, sighting := erasepolicy.FindGap(erasepolicy.GapFacts{Last: c.Sighting, Now: r.Sighting})
+	c.Gap = cmp.Or(c.Gap, between, r.Gap)
+	c.Sighting = sighting
+	return c
 }
 
 // markErased also completes the record, because no owner in the conductor's copy has data on the device any more.
 func (r *ownerRecord) markErased(entry pool.Entry) {
 	r.MarkErased(entry)
+	r.Gap = erasepolicy.NoGap
 	r.IsPartial = false
 }
 
@@ -73,26 +90,41 @@ func (s *ownerStore) path(address pci.Address, suffix string) string {
 }
 
 // observe applies a ledger entry and an operator's consent to a device's record.
-func (s *ownerStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (pool.Custody, error) {
+func (s *ownerStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (ownerRecord, error) {
 	return s.update(address, entry, archive, func(c *ownerRecord) {
-		if onHost := s.readConsent(address); onHost.Token != "" && onHost.Token == c.Token {
-			entry.Consent = onHost
-		}
+		entry = s.addHostConsent(address, entry, c)
 		if c.IsForced(entry) {
 			c.markErased(pool.Entry{})
 		}
 		c.Observe(entry)
+		c.dropBoundGuests()
 	})
+}
+
+// addHostConsent returns the entry with the consent that an operator has given on this host, if that applies to the record.
+func (s *ownerStore) addHostConsent(address pci.Address, entry pool.Entry, r *ownerRecord) pool.Entry {
+	if onHost := s.readConsent(address); onHost.Token != "" && onHost.Token == r.Token {
+		entry.Consent = onHost
+	}
+	return entry
+}
+
+// removeAttempt keeps a device's saved attempt from being resumed.
+func (s *ownerStore) removeAttempt(address pci.Address) error {
+	if s.dir == "" {
+		return nil
+	}
+	return statedir.Remove(s.path(address, attemptFile))
 }
 
 // update changes a device's record and saves it. A lost record is rebuilt from the conductor's copy once that is readable.
 // A caller that has not read the copy passes [pool.ArchiveAbsent], which postpones the merge.
-func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*ownerRecord)) (pool.Custody, error) {
+func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*ownerRecord)) (ownerRecord, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, err := s.load(address)
 	if err != nil {
-		return pool.Custody{}, err
+		return ownerRecord{}, err
 	}
 	r := decodeRecord(before)
 	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
@@ -102,14 +134,14 @@ func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.
 	merged := r.encode()
 	change(&r)
 	after := r.encode()
-	isEmpty := r.IsClean() && r.Bindings == nil
+	isEmpty := r.isClean() && r.Bindings == nil
 	if before == "" && after == merged && isEmpty { // nothing is known yet, and the conductor's copy may still turn up
-		return r.Custody, nil
+		return r, nil
 	}
 	if after == before {
-		return r.Custody, nil
+		return r, nil
 	}
-	return r.Custody, s.save(address, after)
+	return r, s.save(address, after)
 }
 
 func (s *ownerStore) save(address pci.Address, encoded string) error {
@@ -133,6 +165,9 @@ func (s *ownerStore) load(address pci.Address) (string, error) {
 	content, err := os.ReadFile(s.path(address, recordFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the owners of the device: %w", err)
+	}
+	if err == nil && len(content) == 0 {
+		return "\n", nil // an empty file is damaged, not missing
 	}
 	return string(content), nil
 }
@@ -162,10 +197,13 @@ func (s *ownerStore) describeConsent(address pci.Address, kind pool.ConsentKind,
 	return fmt.Sprintf("run echo %s %s > %s", kind, c.Token, s.path(address, consentFile))
 }
 
-// decodeRecord treats a missing or damaged record as a partial record without owners.
+// decodeRecord treats a missing or damaged record as a partial record without owners. A damaged one is not clean.
 func decodeRecord(encoded string) (r ownerRecord) {
-	if json.Unmarshal([]byte(encoded), &r) != nil {
+	if encoded == "" {
 		return ownerRecord{IsPartial: true}
+	}
+	if json.Unmarshal([]byte(encoded), &r) != nil {
+		return ownerRecord{IsPartial: true, Gap: erasepolicy.GapDamage}
 	}
 	return r
 }
@@ -176,9 +214,11 @@ func (r ownerRecord) encode() string {
 }
 
 // archiveRecord updates the conductor's copy of a record. A failure is retried by the next report.
-func archiveRecord(ctx context.Context, conductor ledger.Conductor, entry pool.Entry, c pool.Custody, log *slog.Logger) {
-	if state := (ownerRecord{Custody: c}).encode(); state != entry.SavedState {
-		if err := conductor.SaveState(ctx, entry.Device, state); err != nil && ctx.Err() == nil {
+func archiveRecord(ctx context.Context, conductor ledger.Conductor, entry pool.Entry, r ownerRecord, log *slog.Logger) {
+	state := ownerRecord{Custody: r.Custody, Sighting: r.Sighting, Gap: r.Gap}.encode()
+	if state != entry.SavedState && conductor.Records.SaveState != nil {
+		err := conductor.SaveState(ctx, entry.Device, state)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errors.ErrUnsupported) {
 			log.Warn("archiving the owners of a device failed; will retry", "device", entry.Device, "error", err)
 		}
 	}

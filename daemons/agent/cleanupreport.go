@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -44,15 +45,22 @@ func (d *discovery) noteCleaner(driver Driver, devices []*cyborg.DriverDevice) {
 	}
 }
 
+// hasCleaner reports whether a [Cleaner] has reported the stored device at an address, or its functions.
+func (d *discovery) hasCleaner(address pci.Address) bool {
+	key := deviceKey{pci: address}
+	return isCleaner(d.cleaners[key]) || d.byFunction[key].driver != nil
+}
+
 // needsMark reports whether a device needs [arq.CleanerMark]. Every device that is cleaned by its driver needs the
 // mark, except NVMe drives.
 func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
 	return len(d.cleaners) > 0 && device.Type.Value() != cyborg.NVME && d.cleaners[reportedKey(device)] != nil
 }
 
-// applyCleanup calls markDevices and starts pending cleanups.
-func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *discovery) error {
-	if len(found.cleaners) == 0 {
+// applyCleanup calls markDevices, records which cards are no longer clean, and starts pending cleanups.
+func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *discovery, watch *cardWatch) error {
+	hasCleaner := slices.ContainsFunc(a.cfg.Drivers, isCleaner)
+	if len(found.cleaners) == 0 && !hasCleaner {
 		return nil
 	}
 	have := store.last // nil if the conductor does not support object operations
@@ -61,11 +69,18 @@ func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *dis
 	if err != nil {
 		return err
 	}
+	a.cleanups.watch.cards = nil // their records may move now
 	if err := a.followCleanedDevices(have); err != nil {
 		return err
 	}
 	found.matchByFunction(stored, withheld, a.sysfsRoot())
 	snapshot := a.readLedger(ctx, have, found)
+	if hasCleaner {
+		a.cleanups.watch.cards = listWatchedCards(stored, found, snapshot)
+	}
+	if err := watch.recordGaps(ctx, found); err != nil {
+		return err
+	}
 	for key, match := range found.byFunction {
 		if err := a.advanceCleanup(ctx, match, stored[key], snapshot); err != nil {
 			return fmt.Errorf("device %s: %w", key.pci, err)

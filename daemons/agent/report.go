@@ -64,6 +64,8 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 		return s
 	})
 	a.announceProtections(scan)
+	watch := &cardWatch{agent: a, scan: scan, start: start}
+	defer watch.finish(ctx)
 	if err := a.sendCensus(ctx, scan); err != nil {
 		return err
 	}
@@ -91,7 +93,7 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 	if found.failed != nil {
 		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
 	}
-	if err := a.applyCleanup(ctx, store, &found); err != nil {
+	if err := a.applyCleanup(ctx, store, &found, watch); err != nil {
 		return err
 	}
 	inspection, err := a.takeInspection(scan, store.last, found.devices)

@@ -8,4 +8,6 @@
 //
 // The holder of a device is the instance whose ARQ is bound to it now. An owner is an instance whose data may be on the
 // device, until an erase. Missing evidence never permits an erase, and neither does a stored state alone.
+//
+// [FindGap] decides whether a card that has been cleaned still counts as clean.
 package erasepolicy

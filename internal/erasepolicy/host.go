@@ -19,7 +19,7 @@ type HostFacts struct {
 	// IsRecordLost is true if the host has lost its record of the device and has not read the conductor's copy since.
 	IsRecordLost bool
 	Copy         CopyStatus
-	// IsDirty is true if the device has had an owner since its last erase, or if that erase failed.
+	// IsDirty is true if the device has had an owner or a [Gap] since its last erase, or if that erase failed.
 	IsDirty bool
 	// IsFailureLost is true if the last erase failed and the database has since shown the device as available, without
 	// an operator's force-available.
@@ -31,6 +31,9 @@ type HostFacts struct {
 
 	// CanVerifyOwners is true if the conductor can be asked whether an owner has left.
 	CanVerifyOwners bool
+
+	// HasGuest is true if a guest without an ARQ is defined with a card, or any guest with one of its virtual functions.
+	HasGuest bool
 
 	// The remaining facts apply only to drives.
 
@@ -96,6 +99,7 @@ const (
 	WaitForDrive      HostAction = "wait for the drive" // the erase fails after an hour, or at once if it was replaced
 	WaitForAdoption   HostAction = "wait until an operator adopts the drive"
 	WaitForRetry      HostAction = "wait until the pause ends"
+	WaitForGuest      HostAction = "wait until no guest is defined with the device"
 	WaitForOwner      HostAction = "wait until an owner is released or waived"
 )
 
@@ -146,6 +150,8 @@ func DecideOnHost(f HostFacts) HostAction {
 		return WaitForRetry
 	case f.Copy == CopyUnreachable: // the database's last owner is read together with the copy; this wait is short
 		return WaitForCopy
+	case f.HasGuest: // even if it is waived, because it could start during the cleanup
+		return WaitForGuest
 	case isBlocked:
 		return WaitForOwner
 	case f.Attempt == Interrupted:

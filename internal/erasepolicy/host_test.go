@@ -57,6 +57,10 @@ func TestDecideOnHost(t *testing.T) {
 		"paused":                             {HostFacts{State: pending, IsPaused: true, Owners: unreleased}, WaitForRetry},
 		"paused, finished":                   {HostFacts{State: cleaning, Attempt: EndedClean, IsPaused: true}, DeliverResult},
 
+		"guest on a free card":    {HostFacts{State: available, IsDirty: true, HasGuest: true}, MarkDirty},
+		"guest on a pending card": {HostFacts{State: pending, IsDirty: true, HasGuest: true}, WaitForGuest},
+		"guest, interrupted":      {HostFacts{State: cleaning, Attempt: Interrupted, HasGuest: true}, WaitForGuest},
+
 		"unreleased owner":              {HostFacts{State: pending, Owners: unreleased}, WaitForOwner},
 		"unreleased owner, interrupted": {HostFacts{State: cleaning, Attempt: Interrupted, Owners: unreleased}, WaitForOwner},
 		"owner left to the conductor":   {HostFacts{State: pending, Owners: unreleased, CanVerifyOwners: true}, StartErase},

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 )
 
 // maxFailureLength limits the stored error of a cleanup, in bytes.
@@ -22,13 +24,37 @@ func (t *tx) saveCleanupFailure(ctx context.Context, d lockedDrive, failure stri
 	if err != nil {
 		return err
 	}
-	failure = failure[:min(len(failure), maxFailureLength)]
-	// Some databases refuse NUL, or characters of more than three bytes. The failure must be recorded nevertheless.
-	storable := strings.Map(func(r rune) rune {
+	return t.saveEraseWait(ctx, d.UUID, "", makeStorable(failure), isAllowed)
+}
+
+// saveCleanupWait stores the reason why an agent cannot begin a cleanup. An interrupted cleanup whose lease has expired
+// becomes pending first, because only a pending one can wait.
+func (s *Store) saveCleanupWait(ctx context.Context, _ string, wait hardware.CleanupWait) error {
+	if err := s.ExpireCleanup(ctx, wait.Device); err != nil {
+		return err
+	}
+	if wait.IsRefusal {
+		var hasReason bool
+		err := s.readWithoutTx(ctx, "SaveCleanupWait", func(t *tx) (err error) {
+			if err = t.requireExtensions(ctx); err == nil {
+				hasReason, err = t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_erase_waits WHERE device_uuid = ? AND reason <> ''", wait.Device)
+			}
+			return err
+		})
+		if err != nil || hasReason {
+			return err
+		}
+	}
+	return s.SetEraseWait(ctx, wait.Device, "", makeStorable(wait.Reason))
+}
+
+// makeStorable shortens an agent's text, and replaces what some databases refuse: NUL, and characters of more than three bytes.
+func makeStorable(text string) string {
+	text = text[:min(len(text), maxFailureLength)]
+	return strings.Map(func(r rune) rune {
 		if r == 0 || r > 0xffff {
 			return '?'
 		}
 		return r
-	}, failure)
-	return t.saveEraseWait(ctx, d.UUID, "", storable, isAllowed)
+	}, text)
 }

@@ -25,6 +25,8 @@ func (s *Store) SaveHostFact(ctx context.Context, host, kind, value string) erro
 		return saveFact(ctx, host, value, s.SaveInspection)
 	case hardware.FactCensus:
 		return saveFact(ctx, host, value, s.SaveCensus)
+	case hardware.FactCleanupWait:
+		return saveFact(ctx, host, value, s.saveCleanupWait)
 	}
 	return fmt.Errorf("save host fact %q: %w", kind, errors.ErrUnsupported)
 }

@@ -129,7 +129,11 @@ func (t *tx) markDirty(ctx context.Context, d lockedDrive, reason string) error 
 	if _, err := d.State.Next(nvme.EventSuspectDirty); err != nil {
 		return d.refuse(err.Error())
 	}
-	t.s.log.WarnContext(ctx, "withdrawing an available nvme drive until it is erased again", "device", d.UUID, "reason", reason)
+	if d.Type == arq.DeviceTypeNVMe {
+		t.s.log.WarnContext(ctx, "withdrawing an available nvme drive until it is erased again", "device", d.UUID, "reason", reason)
+	} else { // routine for a card, as after a boot
+		t.s.log.InfoContext(ctx, "withdrawing an available device until it is cleaned again", "device", d.UUID, "reason", reason)
+	}
 	return t.markPendingCleanup(ctx, d.ID)
 }
 
@@ -211,6 +215,7 @@ func (t *tx) applyOperatorEvent(ctx context.Context, d lockedDrive, e nvme.Event
 type lockedDrive struct {
 	ID      int64
 	UUID    string
+	Type    string
 	State   nvme.State
 	Handle  arq.Handle // the device's first handle
 	Request bool       // an ARQ references one of its handles
@@ -246,7 +251,7 @@ func (t *tx) lockDrive(ctx context.Context, device string) (lockedDrive, error) 
 		NeedsCleanup bool    `db:"needs_cleanup"`
 	}
 	found, err := t.lockOne(ctx, &row, "id, `type`, device_state, "+needsCleanup+" AS needs_cleanup", "devices d", "uuid = ?", device)
-	d := lockedDrive{ID: row.ID, UUID: device, State: nvme.State(value(row.State))}
+	d := lockedDrive{ID: row.ID, UUID: device, Type: row.Type, State: nvme.State(value(row.State))}
 	switch {
 	case err != nil:
 		return lockedDrive{}, err

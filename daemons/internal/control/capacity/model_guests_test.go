@@ -31,6 +31,7 @@ func (m *model) defineForeignGuest() {
 func (m *model) undefineStray() {
 	if len(m.strays) > 0 {
 		m.strays[0].UndefineGuest()
+		m.Nova.MarkDeleted(m.strays[0].ID) // a card with a cleanup waits for that
 		m.strays = m.strays[1:]
 	}
 }

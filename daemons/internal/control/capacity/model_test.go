@@ -121,7 +121,7 @@ func (m *model) run() {
 	if m.isDrained {
 		m.toggleDrain()
 	}
-	m.Pass(time.Minute)
+	m.Pass(time.Minute + 5*time.Second) // a period, and the cleanup after a stray guest
 	m.checkQuiet()
 	m.host.AwaitQuietPeriod()
 	m.checkQuiet()

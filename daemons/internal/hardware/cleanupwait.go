@@ -1,0 +1,12 @@
+package hardware
+
+// FactCleanupWait is the kind of host fact that an agent saves as a [CleanupWait].
+const FactCleanupWait = "cleanup_wait"
+
+// CleanupWait tells the conductor why the cleanup of a device stays blocked on its host.
+type CleanupWait struct {
+	Device string `json:"device_uuid"`
+	Reason string `json:"reason"` // empty once the cleanup is no longer blocked
+	// IsRefusal means that the reason is a conductor's answer. It does not replace one that a conductor has stored.
+	IsRefusal bool `json:"refusal,omitempty"`
+}
