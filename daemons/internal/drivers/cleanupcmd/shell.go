@@ -113,18 +113,47 @@ func findInlineScript(command []string) (script string, isInline bool) {
 	command = splitEnvString(command)
 	for i, word := range command {
 		name := filepath.Base(word)
+		if name == "su" || name == "runuser" {
+			if script, isInline := findSuScript(command[i+1:]); isInline {
+				return script, true
+			}
+		}
 		script, operands, hasScript := parseShellArguments(command[i+1:])
 		if !hasScript {
 			continue
 		}
 		looksLikeShell := strings.Contains(script, "$") && analyzeScript(script).readsAny()
 		isLastWord := len(operands) == 0 && (isShell(name) || looksLikeShell)
-		precedesUser := len(operands) == 1 && (name == "su" || name == "runuser") // these pass further words to sh -c
-		if isLastWord || precedesUser {
+		if isLastWord {
 			return script, true
 		}
 	}
 	return "", false
+}
+
+// findSuScript returns the script in the arguments of su or runuser, if their only operand is the user. These programs pass
+// further operands to sh -c.
+func findSuScript(words []string) (script string, isInline bool) {
+	scriptOption := regexp.MustCompile(`^(-[flmpP]*c|--command|--session-command)$`)
+	valueOption := regexp.MustCompile(`^(-[flmpP]*[gGsw]|--group|--supp-group|--shell|--whitelist-environment)$`)
+	operands := 0
+	for i := 0; i < len(words); i++ {
+		option, value, hasValue := strings.Cut(words[i], "=")
+		takesValue := scriptOption.MatchString(option) || valueOption.MatchString(option)
+		if takesValue && !hasValue && i+1 < len(words) {
+			i++
+			value = words[i]
+		}
+		switch {
+		case option == "-u", option == "--user": // runuser then starts no shell
+			return "", false
+		case scriptOption.MatchString(option):
+			script = value
+		case !isOption(option):
+			operands++
+		}
+	}
+	return script, script != "" && operands == 1
 }
 
 // splitEnvString replaces the string of env -S with its words. Escapes remain, so the result is only fit for analysis.

@@ -99,6 +99,8 @@ func TestOnlyAnInlineScriptGetsAnExtraWord(t *testing.T) {
 		"/bin/tool": "a b", "/bin/tool -c tool.conf": "a b", "/bin/sh script -c full": "a b", "/bin/python3 -c eval(sys.argv)": "a b",
 		"/bin/sh -c": "a b", "/bin/sh -co": "a b",
 		"/bin/busybox sh -c $@": "a a b", "/bin/su root -c $@": "a a b", "/bin/su -c $@ root": "a a b",
+		"/bin/su -s /bin/sh -c $@ root": "a a b", "/bin/su --command=$@ - root": "a a b", "/bin/su -c $@ root name": "a b",
+		"/sbin/runuser -u root -- sh -c $@": "a a b", "/sbin/runuser -u root -- tool -c tool.conf": "a b",
 	} {
 		want := [][]string{strings.Fields(line + " " + suffix)}
 		if got := planRuns(strings.Fields(line), []string{"a", "b"}); !reflect.DeepEqual(got, want) {
