@@ -77,6 +77,7 @@ func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *dis
 	snapshot := a.readLedger(ctx, have, found)
 	if hasCleaner {
 		a.cleanups.watch.cards = listWatchedCards(stored, found, snapshot)
+		a.cleanups.watch.heldByUnknown = listHeldByUnknown(stored, a.cleanups.watch.cards)
 	}
 	if err := watch.recordGaps(ctx, found); err != nil {
 		return err

@@ -33,6 +33,8 @@ type watchedCard struct {
 type watchState struct {
 	cards   map[pci.Address]*watchedCard // as last read from the conductor
 	parents map[pci.Address]pci.Address  // of the virtual functions that any scan has shown
+	// heldByUnknown is the result of listHeldByUnknown for cards.
+	heldByUnknown []pci.Address
 }
 
 // cardWatch records the gaps that one period shows.
@@ -81,6 +83,7 @@ func (w *cardWatch) recordGaps(ctx context.Context, found *discovery) error {
 		return nil
 	}
 	view := w.readHost()
+	view.weighDefinitions(&a.cleanups.watch, store)
 	for _, card := range a.cleanups.watch.cards {
 		card.guestOfVF = view.findGuestOfVF(card)
 		record, isNewGap, err := store.recordGap(card, view)
@@ -131,7 +134,9 @@ func (s *ownerStore) recordGap(card *watchedCard, view *hostView) (record ownerR
 		r.Gap = cmp.Or(r.Gap, gap)
 		r.Sighting = next
 		for _, guest := range card.guests {
-			if r.addGuest(newGuestOwner(guest, card.entry)) {
+			owner := newGuestOwner(guest, card.entry)
+			owner.IsWaived = owner.IsWaived || view.outranked[guest]
+			if r.addGuest(owner) {
 				hasNewOwner = true
 			}
 		}
@@ -153,6 +158,7 @@ type hostView struct {
 	resetting   map[pci.Address]bool                // by the result of cardOf
 	mismatches  []hardware.Mismatch
 	definitions []hardware.Definition
+	outranked   map[string]bool // by instance; see weighDefinitions
 }
 
 // readHost must follow the reading of the stored devices. Nova removes a definition before it deletes the ARQs, so an

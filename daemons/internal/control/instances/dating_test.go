@@ -57,6 +57,23 @@ func TestARQOutranksAMisdatedDefinition(t *testing.T) {
 	})
 }
 
+func TestMisdatedDefinitionDoesNotMakeAServerTheOwnerOfAnotherModel(t *testing.T) {
+	hardware := testcloud.Hardware{
+		Devices:          listGPUs("1b slot=1 iommu=1") + onBus("2b") + "  1002  740f  0302  vfio-pci  0  slot=2 iommu=2\n",
+		Config:           allGPUs + `device_spec = {"vendor_id": "1002", "cleanup_command": ["/bin/sh"]}` + "\n",
+		SimulatesCleanup: true,
+	}
+	runBay(t, hardware, func(b bay) {
+		server := b.Boot(b.at("1b"))
+		b.renumber(map[string]string{"1b": "2b", "2b": "1b"})
+		server.DefineGuestWith(b.host, onBus("1b"))
+		b.Pass(3 * time.Minute)
+		server.DefineGuest(b.host) // a hard reboot
+		b.Pass(5 * time.Minute)
+		b.wantFree("1b")
+	})
+}
+
 func TestGuestWithoutARQKeepsItsCardUnderAWrongClock(t *testing.T) {
 	runDatedGPUs(t, "", func(b bay, _ *recovery) {
 		earlier, later := b.NewServer(), b.NewServer()
