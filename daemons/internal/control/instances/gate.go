@@ -123,7 +123,7 @@ func (g *Gate) Check(ctx context.Context, device, attempt string, owners []cybor
 func (g *Gate) noteWait(ctx context.Context, device, host string, owners []cyborg.DataOwner, r ruling) {
 	reason := r.describe(device)
 	if g.waiting.add(device, reason, owners, time.Now()) {
-		log := g.Log.With("device", device, "host", host, "instance", r.instance, "reason", erasepolicy.OmitRemedy(reason))
+		log := g.Log.With("device", device, "host", host, "instance", r.instance, "reason", reason)
 		if r.cause != nil {
 			log.WarnContext(ctx, "cannot verify that the nvme drive is unused; erase delayed", "error", r.cause)
 		} else {
