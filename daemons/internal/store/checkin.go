@@ -29,7 +29,7 @@ type digestRow struct {
 	table string
 	text  string // all digested columns
 	// key is the UUID of a device that needs cleanup or of a published provider, or the digest of an inspection. extra is the
-	// name of a deployable, the stored result of the last report, or non-empty if an inspection's time must be renewed.
+	// name of a deployable, the stored result of the last report, or the status of an inspection older than [inspectionRefresh].
 	key, extra string
 }
 
@@ -75,15 +75,14 @@ func listDeviceSources() []digestSource {
 // listHostSources returns the sources in the extension tables whose parameter is the host.
 func (d dialect) listHostSources() []digestSource {
 	const ofHost = " WHERE x.hostname = ?"
-	// Only findings expire, so the time of a healthy host's inspection can wait for the next report.
-	isInspectionDue := "x.status IS NOT NULL AND x.inspected_at <= " + d.clock(inspectionRefresh)
+	isInspectionOld := "x.inspected_at <= " + d.clock(inspectionRefresh)
 	return []digestSource{
 		{table: "go_cyborg_hosts", alias: "x", from: ofHost, columns: "hostname stale_at suspended drained_at", extra: d.blobText("x.report")},
 		{table: "go_cyborg_topologies", alias: "x", from: ofHost, columns: "hostname topology"},
 		{table: "go_cyborg_registers", alias: "x", from: ofHost, columns: "hostname has_renames"},
 		{
 			table: "go_cyborg_hardware", alias: "x", from: ofHost, columns: "hostname digest status has_unusable", key: "x.digest",
-			extra: "CASE WHEN " + isInspectionDue + " THEN 'due' ELSE '' END",
+			extra: "CASE WHEN " + isInspectionOld + " THEN " + d.blobText("x.status") + " ELSE '' END",
 		},
 	}
 }
@@ -147,7 +146,8 @@ func (s *Store) CheckInAs(ctx context.Context, host string, sender *hardware.Sen
 	// Older conductors must compute the same digest.
 	rows = slices.DeleteFunc(rows, func(row digestRow) bool { return row.table == "go_cyborg_machines" })
 	inspection := findHostRow(rows, "go_cyborg_hardware")
-	isInspectionDue := inspection.extra != ""
+	// Only findings expire, so the time of a healthy host's inspection can wait for the next report.
+	isInspectionDue := inspection.extra != "" && !hasOnlyNotices(decodeStatus(&inspection.extra))
 	// If a statement runs late, it counts as one more check-in.
 	err = s.writeWithoutTx(ctx, "CheckIn", func(t *tx) error {
 		if isInspectionDue { // first, because readers drop the findings and guests of an inspection much older than reported_at

@@ -4,11 +4,22 @@ import (
 	"context"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 )
 
+// noticeLifetime is how long an inspection shows a host's protections. A healthy host renews it only in every tenth period.
+const noticeLifetime = 15 * time.Minute
+
+// hasOnlyNotices reports whether a status is that of a healthy host on which a protection is off.
+func hasOnlyNotices(status hardware.Status) bool {
+	rest := status
+	rest.Notices = nil
+	return len(status.Notices) > 0 && rest.IsEmpty()
+}
+
 // ReadNotices returns the protections that were off at a host's last inspection. isInspected is false if the host's last
-// report, at reportedAt, came without one.
+// report, at reportedAt, came long after that, or if there is none.
 func (s *Store) ReadNotices(ctx context.Context, host string, reportedAt time.Time) (notices []protection.Notice, isInspected bool, err error) {
 	err = s.readWithoutTx(ctx, "ReadNotices", func(t *tx) error {
 		if present, err := t.hasVersion(ctx, hardwareVersion); !present {
@@ -17,7 +28,7 @@ func (s *Store) ReadNotices(ctx context.Context, host string, reportedAt time.Ti
 		var inspectedAt *time.Time
 		var status *string
 		return t.scanRows(ctx, []any{&inspectedAt, &status}, func() {
-			isInspected = reportedAt.Sub(utc(inspectedAt)) <= inspectionLifetime
+			isInspected = reportedAt.Sub(utc(inspectedAt)) <= noticeLifetime
 			notices = decodeStatus(status).Notices
 		}, "SELECT inspected_at, status FROM go_cyborg_hardware WHERE hostname = ?", host)
 	})

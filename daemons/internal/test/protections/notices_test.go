@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -151,6 +153,40 @@ func TestNoticeComesAndGoesWithoutARestart(t *testing.T) {
 	})
 }
 
+func TestQuietHostWithFullAccessNeverHasANotice(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := newOpenHost(c)
+		h.StartAgent()
+		for range 25 {
+			h.AwaitPeriod()
+			checkHostShow(c, h)
+		}
+	})
+}
+
+func TestNoticeOutlastsQuietPeriodsWithoutAnExtraStatement(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := newOpenHost(c)
+		c.Must(os.RemoveAll(filepath.Join(h.Dir, "libvirt")))
+		var renewals atomic.Int64
+		c.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "CheckIn" && strings.HasPrefix(at.SQL, "UPDATE go_cyborg_hardware") {
+				renewals.Add(1)
+			}
+			return nil
+		})
+		h.StartAgent()
+		h.AwaitQuietPeriod()
+		for range 25 {
+			h.AwaitPeriod()
+			checkHostShow(c, h, protection.GuestsUnseen)
+		}
+		if got := renewals.Load(); got != 0 {
+			c.Errorf("%d check-ins have renewed the inspection, want none", got)
+		}
+	})
+}
+
 func TestNoticesAreLoggedWhileTheConductorIsUnreachable(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := newOpenHost(c)
@@ -168,7 +204,7 @@ func TestLoweredVersionCapIsListed(t *testing.T) {
 		h.Hardware.Config += "[upgrade_levels]\nconductor = 1.0\n"
 		h.Hardware.Adjust = func(e *agentcmd.Embedding) { e.Connect.Cap = rpc.Version{Major: 1} }
 		h.StartAgent()
-		c.Pass(10 * time.Minute)
+		c.Pass(20 * time.Minute)
 		checkPrinted(c, "check-config", runAgentCommand(c, h, "check-config"), protection.MovesUnfollowed)
 		checkPrinted(c, "the log", c.Log.String(), protection.MovesUnfollowed)
 		checkHostShow(c, h, protection.NoInspection)
