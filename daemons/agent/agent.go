@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
@@ -28,7 +29,9 @@ type Agent struct {
 	host   hostReader
 	guests *guestdir.Directory
 	// isHostReal is set once the devices are known to be those of the bus that the agent reads; see recognizeHost.
-	isHostReal bool
+	isHostReal atomic.Bool
+	// hasInventedDevices is set once a discovery has had devices, but none on the bus. Only the report loop uses it.
+	hasInventedDevices bool
 
 	protections protectionState
 
@@ -74,7 +77,7 @@ func New(cfg Config) (*Agent, error) {
 	a.loadNetworks()
 	a.host = newHostReader(cfg)
 	a.guests = cfg.chooseGuests()
-	a.isHostReal = a.host.isVouchedFor
+	a.isHostReal.Store(a.host.isVouchedFor)
 	a.logNotices(protection.List(a.checkConfigured()))
 	return a, nil
 }

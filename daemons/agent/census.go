@@ -46,7 +46,7 @@ func isStale(err error) bool {
 // compares a stored address with the host. It makes no call while the bus stays the same.
 func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	state := &a.census
-	canSend := a.isHostReal && a.host.identify != nil && a.cfg.Conductor.SupportsObjectIndirection()
+	canSend := a.isHostReal.Load() && a.host.identify != nil && a.cfg.Conductor.SupportsObjectIndirection()
 	if !canSend {
 		return a.claimHostName(ctx, nil)
 	}

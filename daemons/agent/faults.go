@@ -118,8 +118,9 @@ func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 // is marked as faulty. It would otherwise stay schedulable until the driver recovers.
 func (a *Agent) newStoredStubs(stored []reconcile.Device) []*cyborg.DriverDevice {
 	var present []pci.Device
-	if a.cfg.PCI != nil && len(stored) > 0 {
-		present, _, _ = busscan.Scan(a.cfg.PCI) // if the scan fails, no device is treated as missing
+	knowsBus := a.cfg.PCI != nil || a.isHostReal.Load()
+	if knowsBus && len(stored) > 0 {
+		present, _, _ = busscan.Scan(a.pciTree()) // if the scan fails, no device is treated as missing
 	}
 	isAbsent := func(address hardware.Address) bool {
 		return !slices.ContainsFunc(present, func(f pci.Device) bool { return f.Address == pci.Address(address) })

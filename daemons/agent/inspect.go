@@ -38,7 +38,7 @@ type inspectionState struct {
 func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) (*hardware.Inspection, error) {
 	guests := a.guests.Read()
 	notices := a.updateProtections(scan, devices, guests.Problem)
-	isWanted := a.isHostReal || a.cfg.Inspector != nil
+	isWanted := a.isHostReal.Load() || a.cfg.Inspector != nil
 	if !isWanted || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil, nil
 	}

@@ -65,7 +65,7 @@ func (a *Agent) checkHost(scan busScan, guestsErr error) protection.Facts {
 
 // announceProtections logs the notices of a real host once. It runs before the first call, which may fail.
 func (a *Agent) announceProtections(scan func() busScan) {
-	if a.protections.isHostChecked || !a.isHostReal || len(scan().present) == 0 {
+	if a.protections.isHostChecked || !a.isHostReal.Load() || len(scan().present) == 0 {
 		return
 	}
 	a.protections.isHostChecked = true
@@ -79,7 +79,7 @@ func (a *Agent) updateProtections(scan func() busScan, devices []*cyborg.DriverD
 	// Invented devices are no surprise with a fake conductor. Those of the fake driver have no PCI functions.
 	_, mayBeInService := a.cfg.Conductor.(FactConductor)
 	switch {
-	case a.isHostReal && len(scan().present) > 0:
+	case a.isHostReal.Load() && len(scan().present) > 0:
 		facts = a.checkHost(scan(), guestsErr)
 		if a.census.digest == "" {
 			facts.Census = cmp.Or(facts.Census, errNoCensus)

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,51 +16,64 @@ import (
 // A driver may invent its devices, and the bus then says nothing about them. So the census and the inspection begin once a
 // device has been recognized on the bus, and continue until the agent ends.
 
-// recognizeHost looks for the discovered devices on the bus. It returns errStaleCensus if the report must start again with a census.
+// errHostRecognized means that the report must start again with a census. It occurs at most once.
+var errHostRecognized = errors.New("the devices have been found on the PCI bus")
+
+// recognizeHost looks for the discovered devices on the bus. If it finds one, it sends the first census or returns errHostRecognized.
 func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *storedState, discovered []*cyborg.DriverDevice) error {
-	if !a.needsRecognition(scan) {
+	if !a.needsRecognition(scan) || !a.searchBus(ctx, scan().present, store, discovered) {
 		return nil
 	}
-	present := scan().present
+	if slices.ContainsFunc(a.cfg.Drivers, CleansDevices) { // the stored devices must be read after the census, but before the discovery
+		return a.acceptHostAndRestart()
+	}
+	a.isHostReal.Store(true)
+	*store = storedState{agent: a, period: store.period} // the census can move what has been read
+	a.announceProtections(scan)
+	return a.sendCensus(ctx, scan)
+}
+
+// searchBus reports whether a discovered device is on the bus. Without any, it looks for the stored ones.
+func (a *Agent) searchBus(ctx context.Context, present []pci.Device, store *storedState, discovered []*cyborg.DriverDevice) bool {
 	reported, _ := toReconcileDevices(discovered) // an invalid device fails the report later
 	reported = slices.DeleteFunc(reported, func(d reconcile.Device) bool { return d.Stub })
 	if containsMatch(reported, present, isAtOwnAddress) {
-		return a.acceptHost()
+		return true
 	}
-	if len(reported) > 0 || !a.canSendFacts() {
-		return nil
+	if len(reported) > 0 {
+		a.hasInventedDevices = true
+	}
+	if a.hasInventedDevices || !a.canSendFacts() {
+		return false
 	}
 	// A renumbering can leave the drivers without devices, while servers still hold the stored addresses.
 	stored, err := store.Inventory(ctx, a.hostname())
 	if err != nil {
-		return nil // the next period looks again
+		return false // the next period looks again
 	}
 	store.fresh = true
-	if containsMatch(stored.Devices, present, hasAddressOf) {
-		return a.acceptHost()
-	}
-	return a.recognizeStored(scan, stored.Devices)
+	return containsMatch(stored.Devices, present, hasAddressOf) || containsMatch(stored.Devices, present, hasModelOf)
 }
 
-// recognizeStored is like recognizeHost for stored devices, which may have moved.
+// recognizeStored looks for stored devices on the bus, where they may have moved. It can return errHostRecognized.
 func (a *Agent) recognizeStored(scan func() busScan, stored []reconcile.Device) error {
 	if !a.needsRecognition(scan) {
 		return nil
 	}
 	if containsMatch(stored, scan().present, isAtOwnAddress) || containsMatch(stored, scan().present, hasModelOf) {
-		return a.acceptHost()
+		return a.acceptHostAndRestart()
 	}
 	return nil
 }
 
 func (a *Agent) needsRecognition(scan func() busScan) bool {
-	return !a.isHostReal && a.host.identify != nil && len(scan().present) > 0
+	return !a.isHostReal.Load() && a.host.identify != nil && len(scan().present) > 0
 }
 
-func (a *Agent) acceptHost() error {
-	a.isHostReal = true
+func (a *Agent) acceptHostAndRestart() error {
+	a.isHostReal.Store(true)
 	if a.canSendFacts() {
-		return errStaleCensus
+		return errHostRecognized
 	}
 	return nil
 }

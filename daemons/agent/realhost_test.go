@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -54,7 +55,8 @@ func reportTestDevice(t *testing.T, cfg agent.Config, answer string) map[string]
 	t.Helper()
 	c := &factRecorder{conductor: conductor{minor: 1}, answer: answer, saved: map[string]string{}}
 	cfg.Hostname = "h"
-	cfg.Drivers = []agent.Driver{&driver{discover: device(cpid)}}
+	d := &driver{discover: device(cpid)}
+	cfg.Drivers = []agent.Driver{d}
 	cfg.Conductor = c
 	cfg.Inventory = c
 	a, err := agent.New(cfg)
@@ -66,6 +68,9 @@ func reportTestDevice(t *testing.T, cfg agent.Config, answer string) map[string]
 	}
 	if len(c.reports) != 1 {
 		t.Errorf("reported %q, want the test device once", c.reports)
+	}
+	if d.asked != 1 {
+		t.Errorf("Discover was called %d times, want once", d.asked)
 	}
 	return c.saved
 }
@@ -90,6 +95,44 @@ func TestCensusAndInspectionAreSentOnlyForDevicesOnTheBus(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestInventedDeviceStaysInventedAfterAFailedDiscovery(t *testing.T) {
+	t.Parallel()
+	c := &factRecorder{conductor: conductor{minor: 1, cpid: cpid, info: cpid}, answer: "{}", saved: map[string]string{}}
+	d := &driver{discover: device(cpid)}
+	root := writeSysfs(t, strings.Replace(testFunction, "10de", "8086", 1))
+	a, err := agent.New(agent.Config{Hostname: "h", Drivers: []agent.Driver{d}, Conductor: c, Inventory: c, Sysfs: root})
+	if err == nil {
+		err = a.Report(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.setDiscover(func() ([]*cyborg.DriverDevice, error) { return nil, errBroken })
+	if err := a.Report(t.Context()); !errors.Is(err, errBroken) {
+		t.Errorf("got %v, want the driver's error", err)
+	}
+	if census, isSent := c.saved[hardware.FactCensus]; isSent {
+		t.Errorf("census = %s, want none", census)
+	}
+}
+
+func TestFirstReportIsRepeatedIfTheConductorLacksItsCensus(t *testing.T) {
+	t.Parallel()
+	c := &factRecorder{conductor: conductor{minor: 1}, answer: "{}", saved: map[string]string{}}
+	c.reportFn = func() error {
+		c.reportFn = nil
+		return &cyborg.StaleHandleError{}
+	}
+	drivers := []agent.Driver{&driver{discover: device(cpid)}}
+	a, err := agent.New(agent.Config{Hostname: "h", Drivers: drivers, Conductor: c, Inventory: c, Sysfs: writeSysfs(t, testFunction)})
+	if err == nil {
+		err = a.Report(t.Context())
+	}
+	if err != nil {
+		t.Errorf("got %v, want a second attempt that succeeds", err)
 	}
 }
 

@@ -38,6 +38,9 @@ func (a *Agent) runPeriod(ctx context.Context, p *period) error {
 // the stored addresses that it has read may then be outdated.
 func (a *Agent) reportOnce(ctx context.Context, p *period) error {
 	err := a.discoverAndReport(ctx, p)
+	if errors.Is(err, errHostRecognized) {
+		err = a.discoverAndReport(ctx, p)
+	}
 	if errors.Is(err, errStaleCensus) {
 		a.census.digest = ""
 		a.census.isResent = true

@@ -3,6 +3,7 @@ package protections_test
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,6 +131,27 @@ func TestLibraryAgentWithholdsCardOfGuestWithoutARQ(t *testing.T) {
 		c.NewServer().DefineGuestWith(h, first)
 		startPCIAgent(c, h, allGPUs)
 		checkFree(c, h.Provider(first), 0)
+		checkFree(c, h.Provider(second), 1)
+	})
+}
+
+func TestLibraryAgentWithholdsALostCardWhileADriverFails(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := c.NewHost("cn1", testcloud.Hardware{Devices: twoGPUs})
+		startPCIAgent(c, h, allGPUs)
+		h.Hardware.Devices, _, _ = strings.Cut(twoGPUs, second)
+		h.Reboot()
+		failing, err := pcidriver.New(pcidriver.Config{
+			Host: h.Name, DeviceSpec: []pci.OptionValue{{Text: allGPUs}}, Scanner: sysfs.New(filepath.Join(h.Dir, "missing")),
+		})
+		c.Must(err)
+		startPCIAgent(c, h, allGPUs, func(cfg *agent.Config) { cfg.Drivers = append(cfg.Drivers, failing) })
+		checkFree(c, h.Provider(first), 1)
+		checkFree(c, h.Provider(second), 0)
+
+		h.Hardware.Devices = twoGPUs
+		h.Reboot()
+		startPCIAgent(c, h, allGPUs)
 		checkFree(c, h.Provider(second), 1)
 	})
 }
