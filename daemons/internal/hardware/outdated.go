@@ -78,7 +78,8 @@ func (f *follower) listArrivals(a Address) (arrivals []*tracked) {
 // the drive that was bound, so drives are exempt.
 //
 // An assumed registration takes its function from the one that the function had before it moved. So if a protected card of
-// that model was not found, the two may be the same card, and are treated as moved.
+// that model was not found, the two may be the same card, and are treated as moved. So is a missing card whose serial
+// number was unverified, because its holder may have used one of the moved cards.
 func (f *follower) doubtMoves() {
 	type model struct {
 		ids      string
@@ -106,8 +107,9 @@ func (f *follower) doubtMoves() {
 			assumed[key] = append(assumed[key], t)
 		}
 	}
-	for key := range assumed {
-		if missing[key] != nil {
+	for key := range missing {
+		mayBeMovedCard := moved[key] != nil && slices.ContainsFunc(missing[key], func(t *tracked) bool { return t.old.IsUnverified })
+		if assumed[key] != nil || mayBeMovedCard {
 			moved[key] = slices.Concat(moved[key], assumed[key], missing[key])
 		}
 	}

@@ -135,6 +135,8 @@ func (r *Register) Confirm(found map[Address]*Address, status Status) error {
 		switch {
 		case m == nil || f == nil || m.Candidates == nil:
 			return refuse("no function at %s waits to be identified", stored)
+		case now == nil && m.Kind == Uncleaned && f.WasAbsent:
+			return refuse("the function of %s is already known to be absent", stored)
 		case now == nil:
 		case !slices.Contains(m.Candidates, *now):
 			return refuse("the function of %s cannot be at %s; its candidates are %v", stored, now, m.Candidates)

@@ -51,19 +51,26 @@ func TestSerialNumbersThatAnOlderConductorDroppedAreSentAgain(t *testing.T) {
 
 // The server may have started before or after the swap, so only an operator knows which card has its data.
 func TestSwapWhileSerialNumbersWereUnreadableNeedsAnOperator(t *testing.T) {
-	runGPUs(t, []string{"1b dsn=0a slot=1", "2b dsn=0b slot=2"}, func(b bay) {
-		b.replug("1b slot=1", "2b slot=2")
-		server := b.Boot(b.at("1b"))
-		b.replug("1b dsn=0b slot=1", "2b dsn=0a slot=2")
-		b.wantRefusal(server)
-		b.wantFree()
+	t.Parallel()
+	const used, other = "1b dsn=0b slot=1", "2b dsn=0a slot=2"
+	for name, cards := range map[string][]string{"both cards": {used, other}, "the recorded card is gone": {used}} {
+		t.Run(name, func(t *testing.T) {
+			runGPUs(t, []string{"1b dsn=0a slot=1", "2b dsn=0b slot=2"}, func(b bay) {
+				b.replug("1b slot=1", "2b slot=2")
+				server := b.Boot(b.at("1b"))
+				b.replug(cards...)
+				b.wantRefusal(server)
+				b.wantFree()
 
-		b.mustManage("device", "identify", "cn1", onBus("1b")+"="+onBus("1b"))
-		b.Pass(3 * time.Minute)
-		b.wantStart(server, onBus("1b"))
-		b.wantFree("2b")
-		b.wantProblem()
-	})
+				b.mustManage("device", "identify", "cn1", onBus("1b")+"="+onBus("1b"))
+				b.Pass(3 * time.Minute)
+				b.wantStart(server, onBus("1b"))
+				b.replug(used, other)
+				b.wantFree("2b")
+				b.wantProblem()
+			})
+		})
+	}
 }
 
 func TestRenamedSlotsGiveNoServerAnotherCard(t *testing.T) {
