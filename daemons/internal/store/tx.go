@@ -99,7 +99,8 @@ func (s *Store) runOnce(
 	if err := t.injectFault(StageBegin, ""); err != nil {
 		return false, err
 	}
-	if opts == nil && s.splitsReads.Load() {
+	needsTx := s.splitsReads.Load() || isDryRun(ctx)
+	if opts == nil && needsTx {
 		opts = &writeOptions
 	}
 	if opts == nil {
@@ -115,6 +116,9 @@ func (s *Store) runOnce(
 	t.q = q
 	if err := fn(t); err != nil {
 		return false, err
+	}
+	if isDryRun(ctx) {
+		return false, nil
 	}
 	if err := t.replicateLocks(ctx); err != nil {
 		return false, err

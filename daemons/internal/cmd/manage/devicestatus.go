@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
@@ -18,10 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-const (
-	deviceArguments = " {UUID | HOST ADDRESS}"
-	addressRule     = "The address of a card that is not itself a device selects all of its virtual functions. The command is audited and safe to repeat."
-)
+const addressRule = "The address of a card that is not itself a device selects all of its virtual functions. The command is audited and safe to repeat."
 
 func (t Tool) deviceDisableCommand() cli.Command {
 	return cli.Command{
@@ -61,10 +55,11 @@ type changedDevice struct {
 }
 
 func (s *session) setDeviceStatus(ctx context.Context, action string) error {
-	host, devices, err := s.findDevices(ctx)
+	named, err := s.resolveDevices(ctx)
 	if err != nil {
 		return err
 	}
+	host, devices := named.Host, named.Devices
 	if deployment.Tool(s.cfg).Trial {
 		fmt.Fprintln(s.Stderr, "warning: [placement] is missing, so the host's next report updates Placement")
 	} else if err = s.connectPlacement(ctx); err == nil {
@@ -99,54 +94,6 @@ func (s *session) setDeviceStatus(ctx context.Context, action string) error {
 	return cli.WriteList(s.Call, rows, []string{"HOST", "ADDRESS", "DEVICE", "ENABLED", "IN USE"}, func(d changedDevice) []string {
 		return []string{d.Host, d.Address, d.UUID, fmt.Sprint(d.Enabled), fmt.Sprint(d.InUse)}
 	})
-}
-
-// findDevices returns the devices that the arguments name.
-func (s *session) findDevices(ctx context.Context) (host string, devices []reconcile.Device, err error) {
-	if len(s.Args) == 2 {
-		devices, err = s.findDevicesAt(ctx, s.Args[0], s.Args[1])
-		return s.Args[0], devices, err
-	}
-	id, err := uuid.Parse(s.Args[0])
-	if err != nil {
-		return "", nil, cli.Usagef("%q is not a UUID; name a device by its UUID, or by its host and PCI address", s.Args[0])
-	}
-	if host, err = s.store.DeviceHost(ctx, id.String()); err != nil {
-		return "", nil, err
-	}
-	if host == "" {
-		return "", nil, fmt.Errorf("unknown device %s; see %s device list -o wide", id, Program)
-	}
-	inventory, err := s.store.Inventory(ctx, host)
-	return host, slices.DeleteFunc(inventory.Devices, func(d reconcile.Device) bool { return d.UUID != id.String() }), err
-}
-
-func (s *session) findDevicesAt(ctx context.Context, host, text string) ([]reconcile.Device, error) {
-	var address hardware.Address
-	if err := address.UnmarshalText([]byte(text)); err != nil {
-		return nil, cli.Usagef("%v", err)
-	}
-	inventory, err := s.store.Inventory(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	record, err := s.store.HardwareRecord(ctx, host)
-	if store.IgnoreNoExtensions(err) != nil {
-		return nil, err
-	}
-	for _, matches := range []func(hardware.Address) bool{
-		func(a hardware.Address) bool { return a == address },
-		func(a hardware.Address) bool { return record.CardOf(a) == address },
-	} {
-		isOther := func(d reconcile.Device) bool { return !slices.ContainsFunc(hardware.ListAddresses(&d), matches) }
-		if devices := slices.DeleteFunc(slices.Clone(inventory.Devices), isOther); len(devices) > 0 {
-			return devices, nil
-		}
-	}
-	if slices.ContainsFunc(record.Lost, func(l hardware.Loss) bool { return l.Address == address }) {
-		return nil, fmt.Errorf("the card at %s is lost and its device was removed; to keep it from guests if it returns, drain the host", address)
-	}
-	return nil, fmt.Errorf("host %q has no device at %s; see %s device list", host, address, Program)
 }
 
 func (s *session) acknowledgeCard(ctx context.Context) error {

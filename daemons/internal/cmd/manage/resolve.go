@@ -1,0 +1,109 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// deviceArguments is the syntax that [session.resolve] reads.
+const deviceArguments = " {UUID | HOST ADDRESS}"
+
+// selection is what a device argument names.
+type selection struct {
+	Host    string
+	Address *hardware.Address // nil if the argument was a UUID
+	Devices []reconcile.Device
+	Record  hardware.Record // of the host
+}
+
+// noDeviceError means that a host has no device at an address.
+type noDeviceError struct {
+	host    string
+	address hardware.Address
+	isLost  bool
+}
+
+func (e *noDeviceError) Error() string {
+	if e.isLost {
+		return fmt.Sprintf("the card at %s is lost and its device was removed; to keep it from guests if it returns, drain the host", e.address)
+	}
+	return fmt.Sprintf("host %q has no device at %s; see %s device list", e.host, e.address, Program)
+}
+
+// resolveDevices resolves the command's arguments.
+func (s *session) resolveDevices(ctx context.Context) (selection, error) {
+	return s.resolve(ctx, s.Args...)
+}
+
+// resolveDevice is like resolveDevices for a command that acts on exactly one device.
+func (s *session) resolveDevice(ctx context.Context) (selection, error) {
+	named, err := s.resolveDevices(ctx)
+	if err != nil {
+		return named, err
+	}
+	return named, named.requireOne()
+}
+
+// resolve reads a device's UUID, or a host and a PCI address. The address of a set's member selects the set, and that of
+// a card which is not itself a device selects its virtual functions. With a *[noDeviceError], the selection lacks only
+// its devices.
+func (s *session) resolve(ctx context.Context, words ...string) (selection, error) {
+	if len(words) == 2 {
+		return s.resolveAddress(ctx, words[0], words[1])
+	}
+	id, err := uuid.Parse(words[0])
+	if err != nil {
+		return selection{}, cli.Usagef("%q is not a UUID; name a device by its UUID, or by its host and PCI address", words[0])
+	}
+	d, host, err := s.store.Device(ctx, id.String())
+	if _, isUnknown := errors.AsType[*arq.NotFoundError](err); isUnknown {
+		return selection{}, fmt.Errorf("unknown device %s; see %s device list -o wide", id, Program)
+	}
+	if err != nil {
+		return selection{}, err
+	}
+	record, err := s.store.HardwareRecord(ctx, host)
+	return selection{Host: host, Devices: []reconcile.Device{d}, Record: record}, store.IgnoreNoExtensions(err)
+}
+
+func (s *session) resolveAddress(ctx context.Context, host, text string) (selection, error) {
+	var address hardware.Address
+	if err := address.UnmarshalText([]byte(text)); err != nil {
+		return selection{}, cli.Usagef("%v", err)
+	}
+	inventory, err := s.store.Inventory(ctx, host)
+	if err != nil {
+		return selection{}, err
+	}
+	record, err := s.store.HardwareRecord(ctx, host)
+	if store.IgnoreNoExtensions(err) != nil {
+		return selection{}, err
+	}
+	named := selection{Host: host, Address: &address, Record: record}
+	named.Devices = fleet.SelectDevicesAt(inventory.Devices, address, record.CardOf)
+	if len(named.Devices) == 0 {
+		isLost := slices.ContainsFunc(record.Lost, func(l hardware.Loss) bool { return l.Address == address })
+		return named, &noDeviceError{host: host, address: address, isLost: isLost}
+	}
+	return named, nil
+}
+
+// requireOne refuses an address that selects several devices.
+func (n selection) requireOne() error {
+	if len(n.Devices) == 1 {
+		return nil
+	}
+	return fmt.Errorf("%s selects %d devices, but the command acts on exactly one; take its UUID from %s device list -o wide --host %s --address %[1]s",
+		n.Address, len(n.Devices), Program, n.Host)
+}
