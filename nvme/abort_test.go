@@ -30,6 +30,8 @@ func TestRefusedEraseCommandIsRepeatedAfterPausesAndOneReset(t *testing.T) {
 	}{
 		"aborted briefly":             {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: after(time.Second)},
 		"aborted for a minute":        {opcode: nvme.OpFormat, status: nvme.StatusAborted | doNotRetry, isAccepted: after(time.Minute), resets: 1},
+		"aborted for five minutes":    {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: after(5 * time.Minute), resets: 1},
+		"aborted beyond the timeout":  {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: after(4 * time.Minute), timeout: 3 * time.Minute, resets: 1, advice: "off and on"},
 		"aborted until a reset":       {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: afterReset, resets: 1},
 		"always aborted":              {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: never, resets: 1, advice: "off and on"},
 		"aborted until the timeout":   {opcode: nvme.OpFormat, status: nvme.StatusAborted, isAccepted: never, timeout: 30 * time.Second, resets: 1, advice: "off and on"},

@@ -14,8 +14,8 @@ const (
 	stallTime    = 5 * time.Minute
 	// maxRetries limits the repetitions of a command after a transient failure or an unknown outcome.
 	maxRetries = 3
-	// maxRefusedTries lets a premature Format, or a command that the drive aborts, be repeated for about two minutes.
-	maxRefusedTries = 11
+	// maxRefusedTries lets a premature Format, or a command that the drive aborts, be repeated for over five minutes.
+	maxRefusedTries = 26
 	// zeroChunk is the number of bytes zeroed between two progress reports and deadline checks.
 	zeroChunk = 64 << 20
 )

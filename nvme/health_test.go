@@ -80,7 +80,7 @@ func (d *preoccupiedDrive) Admin(ctx context.Context, c nvme.Command, buf []byte
 
 func TestFormatThatIsRefusedForNowIsRetriedForALimitedTime(t *testing.T) {
 	t.Parallel()
-	for refusals, succeeds := range map[int]bool{11: true, 12: false} {
+	for refusals, succeeds := range map[int]bool{26: true, 27: false} {
 		d := &preoccupiedDrive{nvmesim.New(nvmesim.Config{Serial: serial, Format: true}), refusals}
 		r, err := nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
 		if (err == nil) != succeeds || succeeds && r.Method != nvme.MethodFormatUser {
