@@ -310,7 +310,9 @@ paths:
         Requesting it by `instance` or by UUID returns 500.
 
         With `instance`, the status is 409 if the ARQs are bound on a host that the instance is not on, usually after
-        a failed evacuation, and 503 if Nova and Placement cannot confirm the host.
+        a failed evacuation, or if another device may be at the address of one. It is 503 if Nova and Placement cannot
+        confirm the host. While Nova shelves the instance, such ARQs are listed instead, with an empty
+        `attach_handle_info` and a null `attach_handle_uuid`.
       parameters:
         - name: instance
           in: query

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/arq"
 )
@@ -12,18 +13,42 @@ import (
 // of a move. It also checks that their addresses still have their devices.
 type HostGuard interface {
 	// Check returns an error only if the decision is [arq.AttachUnverified] or [arq.AttachWrongDevice]. The error
-	// explains the decision.
-	Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error)
+	// explains the decision. If concealed is not empty, the ARQs may be listed despite a refusal, without the addresses
+	// of those that have these UUIDs.
+	Check(ctx context.Context, instance string, requests []arq.Request) (decision arq.AttachDecision, concealed []string, err error)
 }
 
 // checkHost refuses to list an instance's ARQs if Nova could attach another device with them. Silently omitting those
 // ARQs would make Nova boot the guest with devices missing.
-func (c *call) checkHost(instance string, rows []arq.Request) error {
+//
+// It returns the UUIDs of the ARQs to pass to [requestsView.concealAddresses].
+func (c *call) checkHost(instance string, rows []arq.Request) (concealed []string, err error) {
 	if c.HostGuard == nil {
-		return nil
+		return nil, nil
 	}
 	ctx := c.request.Context()
-	decision, err := c.HostGuard.Check(ctx, instance, rows)
+	decision, concealed, err := c.HostGuard.Check(ctx, instance, rows)
+	if len(concealed) > 0 {
+		c.Log.InfoContext(ctx, "ARQs listed without their untrusted addresses, because Nova is shelving the instance", "instance", instance)
+		return concealed, nil
+	}
+	return nil, c.explainDecision(instance, decision, err)
+}
+
+// concealAddresses removes what Nova needs to attach the ARQs with the given UUIDs, so that a start fails. The handle's type
+// stays, because Nova starts a guest without its devices if it does not know the type.
+func (v requestsView) concealAddresses(ids []string) {
+	for i := range v.ARQs {
+		if q := &v.ARQs[i]; slices.Contains(ids, q.UUID) {
+			q.AttachHandleInfo = arq.Mapping{}
+			q.AttachHandleUUID = nil // the address of a mediated device
+		}
+	}
+}
+
+// explainDecision returns the response to a refused listing, and nil for an allowed one.
+func (c *call) explainDecision(instance string, decision arq.AttachDecision, err error) error {
+	ctx := c.request.Context()
 	remedy := "cyborg-manage arq restore " + instance
 	switch decision {
 	case arq.AttachAllowed:
@@ -36,7 +61,7 @@ func (c *call) checkHost(instance string, rows []arq.Request) error {
 	case arq.AttachWrongDevice:
 		c.Log.ErrorContext(ctx, "ARQ listing refused: another device may be at the address of an ARQ", "instance", instance, "cause", err,
 			"remedy", "cyborg-manage audit")
-		return refuse(http.StatusConflict, "A device of instance %s is not at its PCI address any more."+
+		return refuse(http.StatusConflict, "A device of instance %s is not at its PCI address any more, or its replacement is not clean yet."+
 			" An administrator must run: cyborg-manage audit", instance)
 	default:
 		return &fault{status: http.StatusServiceUnavailable, err: err, text: fmt.Sprintf("Nova and Placement cannot confirm that instance %s"+

@@ -11,8 +11,8 @@ import (
 
 type fixedGuard arq.AttachDecision
 
-func (g fixedGuard) Check(context.Context, string, []arq.Request) (arq.AttachDecision, error) {
-	return arq.AttachDecision(g), nil
+func (g fixedGuard) Check(context.Context, string, []arq.Request) (arq.AttachDecision, []string, error) {
+	return arq.AttachDecision(g), nil, nil
 }
 
 func TestRefusedInstanceListingNamesTheRemedyAndNoHandle(t *testing.T) {

@@ -90,11 +90,13 @@ func (c *call) listRequests() (int, any, error) {
 		return http.StatusLocked, nil, nil
 	}
 	c.watchManaged(rows)
-	if err := c.checkHost(instance, rows); err != nil {
+	concealed, err := c.checkHost(instance, rows)
+	if err != nil {
 		return 0, nil, err
 	}
 	// An invalid ARQ fails the listing. If the ARQ were omitted, Nova would boot the guest with devices missing.
 	view, err := c.requestsView(rows)
+	view.concealAddresses(concealed)
 	return http.StatusOK, view, err
 }
 

@@ -28,57 +28,108 @@ type Guard struct {
 	Cloud Cloud
 }
 
-// Check decides whether the ARQs of an instance may be listed. If the decision is [arq.AttachUnverified] or
+// Check decides whether the ARQs of an instance may be attached. If the decision is [arq.AttachUnverified] or
 // [arq.AttachWrongDevice], the error gives the cause.
-func (g Guard) Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error) {
+//
+// concealed is set only with a refusal, while Nova shelves the server. The ARQs may then be listed without the addresses of
+// those that it names.
+func (g Guard) Check(ctx context.Context, instance string, requests []arq.Request) (_ arq.AttachDecision, concealed []string, _ error) {
 	bound := filterBound(requests)
 	if len(bound) == 0 {
-		return arq.AttachAllowed, nil
+		return arq.AttachAllowed, nil, nil
 	}
 	mismatch, hasMoved, err := g.Store.FindWrongDevice(ctx, bound)
-	switch {
-	case err != nil:
-		return arq.AttachUnverified, err
-	case hasMoved:
-		return arq.AttachUnverified, fmt.Errorf("a device of instance %s has just moved to a new address", instance)
-	case mismatch != nil:
-		return g.checkWrongDevice(ctx, instance, mismatch)
-	case g.Cloud.Placement == nil:
-		return arq.AttachAllowed, nil
+	if err != nil {
+		return arq.AttachUnverified, nil, err
 	}
-	return g.checkHost(ctx, instance, bound)
+	if mismatch == nil && !hasMoved && g.Cloud.Placement == nil {
+		return arq.AttachAllowed, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
+	defer cancel()
+	server := guardedServer{id: instance, bound: bound}
+	server.Instance, server.novaErr = g.Cloud.findInstance(ctx, instance)
+	var decision arq.AttachDecision
+	switch {
+	case hasMoved:
+		decision = arq.AttachUnverified
+		err = fmt.Errorf("a device of instance %s has just moved to a new address", instance)
+	case mismatch != nil:
+		decision, err = checkWrongDevice(server, mismatch)
+	default:
+		decision, err = g.checkHost(ctx, server)
+	}
+	if decision != arq.AttachAllowed && server.isShelving() {
+		concealed = g.listUntrusted(ctx, server)
+	}
+	return decision, concealed, err
 }
 
-// checkWrongDevice asks Nova only whether the server is deleted.
-func (g Guard) checkWrongDevice(ctx context.Context, instance string, mismatch *hardware.Mismatch) (arq.AttachDecision, error) {
-	e := arq.AttachEvidence{WrongDevice: true}
-	e.Instance, _ = g.Cloud.findInstance(ctx, instance) // without an answer, the server may exist
-	if decision := arq.DecideAttach(e); decision != arq.AttachWrongDevice {
+// guardedServer is an instance with its bound ARQs and Nova's answer about it.
+type guardedServer struct {
+	arq.Instance
+	id      string
+	bound   []arq.Request
+	novaErr error
+}
+
+// isShelving reports whether the server is in a task for which Nova lists the ARQs and uses only their UUIDs. Nova sets the
+// task first, and does not reset it if the listing fails.
+func (s guardedServer) isShelving() bool {
+	return s.Task == "shelving" || s.Task == "shelving_offloading"
+}
+
+// listUntrusted returns the UUIDs of the ARQs whose addresses are not known to have their devices on the server's host. If
+// the cause of the refusal has just ended, it returns all.
+func (g Guard) listUntrusted(ctx context.Context, server guardedServer) []string {
+	var all, untrusted []string
+	isOnHost := g.Cloud.Placement == nil || g.Cloud.areOnHost(ctx, server.bound, nil, server.Host)
+	for _, q := range server.bound {
+		all = append(all, q.UUID)
+		if !isOnHost || !g.isAddressTrusted(ctx, q) {
+			untrusted = append(untrusted, q.UUID)
+		}
+	}
+	if len(untrusted) == 0 {
+		return all
+	}
+	return untrusted
+}
+
+func (g Guard) isAddressTrusted(ctx context.Context, q arq.Request) bool {
+	mismatch, hasMoved, err := g.Store.FindWrongDevice(ctx, []arq.Request{q})
+	return err == nil && mismatch == nil && !hasMoved
+}
+
+// checkWrongDevice allows only a deleted server. Without Nova's answer, the server may exist.
+func checkWrongDevice(server guardedServer, mismatch *hardware.Mismatch) (arq.AttachDecision, error) {
+	decision := arq.DecideAttach(arq.AttachEvidence{Instance: server.Instance, WrongDevice: true})
+	if decision != arq.AttachWrongDevice {
 		return decision, nil
 	}
-	return arq.AttachWrongDevice, errors.New(mismatch.String())
+	return decision, errors.Join(errors.New(mismatch.String()), server.novaErr)
 }
 
-func (g Guard) checkHost(ctx context.Context, instance string, bound []arq.Request) (arq.AttachDecision, error) {
+func (g Guard) checkHost(ctx context.Context, server guardedServer) (arq.AttachDecision, error) {
+	instance, bound := server.id, server.bound
 	history, err := g.Store.BindHistory(ctx, instance)
 	if err != nil {
 		return arq.AttachUnverified, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
-	defer cancel()
 	host := bound[0].Hostname
 	former := slices.DeleteFunc(slices.Clone(history), func(a store.BindRecord) bool {
 		return strings.EqualFold(a.Hostname, host) || slices.ContainsFunc(bound, a.Describes)
 	})
 	e := arq.AttachEvidence{
+		Instance:     server.Instance,
 		HasMoved:     len(former) > 0,
 		SeveralHosts: slices.ContainsFunc(bound, func(q arq.Request) bool { return !strings.EqualFold(q.Hostname, host) }),
 	}
 	if e.HasHistory, err = g.Store.HasExtensions(ctx); err != nil {
 		return arq.AttachUnverified, err
 	}
-	var novaErr, placementErr error
-	switch e.Instance, novaErr = g.Cloud.findInstance(ctx, instance); e.Instance.Presence {
+	var placementErr error
+	switch e.Instance.Presence {
 	case arq.ServerDeleted:
 	case arq.ServerExists:
 		e.OnHost = g.Cloud.areOnHost(ctx, bound, history, e.Instance.Host)
@@ -94,6 +145,7 @@ func (g Guard) checkHost(ctx context.Context, instance string, bound []arq.Reque
 	if decision != arq.AttachUnverified {
 		return decision, nil
 	}
+	novaErr := server.novaErr
 	if e.Instance.Presence == arq.NovaUnreadable {
 		novaErr = errors.New("[nova] is missing or its credentials cannot read servers")
 	}

@@ -46,7 +46,7 @@ func (r *restoration) rebuild(ctx context.Context) error {
 			r.exposed = nil
 			return refusal
 		}
-		return fmt.Errorf("%w; name its devices with --device, or shelve and unshelve it, which erases its drives", err)
+		return fmt.Errorf("%w; name its devices with --device, or delete it, which erases its drives", err)
 	}
 	for i := range r.plan.Devices {
 		r.plan.Devices[i].InstanceUUID, r.plan.Devices[i].Hostname = r.server.ID, r.Host
