@@ -46,8 +46,8 @@ const (
 	ReasonMissing ProblemReason = "missing_but_held"
 	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
-	// ReasonFaulty means that the agent cannot read or describe the device, or its allocations could not
-	// follow it to a new address. The device is kept and fully reserved.
+	// ReasonFaulty means that the agent cannot read or describe the device.
+	// The device is kept and fully reserved.
 	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonSetIncomplete means that a set lacks a member, or has too many. A stored set is kept and fully reserved.
 	ReasonSetIncomplete ProblemReason = "set_incomplete"

@@ -19,6 +19,11 @@ type ConductorFacts struct {
 	IsHeldElsewhere bool
 	HostOwners      []OwnerEvidence
 
+	// HasHeldTwin is true if another host has allocated a drive with the same vendor, model and serial number.
+	HasHeldTwin bool
+	// HasHeldRelative is true if a conflicting PCI function is held, or a virtual function of the device awaits its cleanup.
+	HasHeldRelative bool
+
 	// IsAllowed is true if an operator has run allow-erase since the device's last bind. The facts below are then
 	// ignored, and other hosts' owners are not listed above.
 	IsAllowed bool
@@ -81,6 +86,8 @@ const (
 	WaitForInspection      Reason = "the stored hardware status of the host cannot be read"
 	WaitForDefinition      Reason = "its libvirt definition names the device"
 	WaitForOtherDevice     Reason = "its ARQ holds the same drive through another device"
+	WaitForTwin            Reason = "a guest of another host may have the same drive"
+	WaitForRelative        Reason = "a related PCI function is in use"
 	WaitForOtherHost       Reason = "another host has withdrawn the same drive"
 	WaitForOtherCopy       Reason = "another host's saved state of the same drive cannot be read"
 	WaitForPlacement       Reason = "Placement cannot be reached"
@@ -142,8 +149,12 @@ func DecideOnConductor(f ConductorFacts) Ruling {
 		}
 	}
 
-	// 2. An operator's decision, and the warnings of other hosts.
+	// 2. The users of other devices that the erase would reach, an operator's decision, and the warnings of other hosts.
 	switch {
+	case f.HasHeldTwin:
+		return Ruling{Reason: WaitForTwin}
+	case f.HasHeldRelative:
+		return Ruling{Reason: WaitForRelative}
 	case f.IsAllowed:
 		return Ruling{Reason: EraseNow}
 	case f.IsWithdrawnElsewhere:

@@ -88,3 +88,15 @@ func TestDecideOnConductorWaitsForAnUntrustedAddressDespiteConsent(t *testing.T)
 		}
 	}
 }
+
+func TestDecideOnConductorWaitsForTheUsersOfOtherDevicesDespiteConsent(t *testing.T) {
+	t.Parallel()
+	for want, facts := range map[Reason]ConductorFacts{
+		WaitForTwin:     {HasHeldTwin: true, IsAllowed: true},
+		WaitForRelative: {HasHeldRelative: true, IsAllowed: true},
+	} {
+		if got := DecideOnConductor(facts); got.Reason != want {
+			t.Errorf("DecideOnConductor(%+v) = %q, want %q", facts, got.Reason, want)
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
-	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -20,7 +19,7 @@ const syncFailed = "cannot update the reservations of unbindable units; will ret
 type Capacity interface {
 	SyncHost(ctx context.Context, host string, o capacity.Options) ([]reconcile.Capacity, error)
 	SyncDevice(ctx context.Context, device string, o capacity.Options) error
-	FollowRenames(ctx context.Context, host string) ([]hardware.Rename, error)
+	FollowRenames(ctx context.Context, host string) ([]capacity.PendingRename, error)
 }
 
 // prepareReservation is the operation that reserves a device during its bind. This keeps the device unschedulable

@@ -57,10 +57,11 @@ func (m *Manager) applyReport(ctx context.Context, host string, reported []cybor
 }
 
 func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) (reportResult, error) {
-	reported, err := m.followRenames(ctx, host, reported)
+	delayed, err := m.followRenames(ctx, host)
 	if err != nil {
 		return reportResult{}, err
 	}
+	reported = delayed.withhold(reported)
 	plan, err := PlanReport(ctx, m.runner, host, reported)
 	if err != nil {
 		return reportResult{}, err
@@ -68,7 +69,9 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 	if err := m.requireCensusAfterRename(ctx, &plan); err != nil {
 		return reportResult{}, err
 	}
+	plan.Problems = delayed.explain(plan.Problems)
 	result := m.runner.ApplyThen(ctx, plan, durable)
+	result.Problems = delayed.explain(result.Problems) // the runner may have planned again
 	isSteady := m.syncReportedHost(ctx, host)
 	level, changed := slog.LevelInfo, len(result.Devices)-result.Standing
 	if changed == 0 {
@@ -86,40 +89,6 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 	hasFailure := slices.ContainsFunc(result.Devices, func(o reconcile.Outcome) bool { return o.Err != nil })
 	isFinal := isSteady && !hasFailure && len(result.Problems) == 0
 	return reportResult{problems: result.Problems, isFinal: isFinal}, ctx.Err()
-}
-
-// followRenames moves the allocations of devices that have new addresses. If that fails, the returned report withholds those
-// devices, so that the rest of it still applies.
-func (m *Manager) followRenames(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice) ([]cyborgrpc.ReportedDevice, error) {
-	renames, failure := m.cfg.Capacity.FollowRenames(ctx, host)
-	if failure == nil || len(renames) == 0 {
-		return reported, failure
-	}
-	have, err := m.cfg.Store.Inventory(ctx, host)
-	return withFaults(reported, have, renames, failure), err
-}
-
-// withFaults returns a report in which the renamed devices are faulty.
-func withFaults(reported []cyborgrpc.ReportedDevice, have reconcile.Inventory, renames []hardware.Rename, cause error) []cyborgrpc.ReportedDevice {
-	var stubs []cyborgrpc.ReportedDevice
-	isRenamed := map[hardware.Address]bool{}
-	for _, d := range have.Devices {
-		address, hasAddress := hardware.ParseAddress(d.ControlPath.Info)
-		if hasAddress && hardware.IsRenamed(&d, renames) {
-			isRenamed[address] = true
-			d.VendorBoardInfo = new(reconcile.FaultPrefix + cause.Error())
-			stubs = append(stubs, cyborgrpc.ReportedDevice{Device: inventory.Stub(d)})
-		}
-	}
-	others := slices.DeleteFunc(slices.Clone(reported), func(d cyborgrpc.ReportedDevice) bool {
-		path := d.Path
-		if d.Err == nil && d.Device != nil {
-			path = d.Device.ControlpathID.Value()
-		}
-		address, hasAddress := hardware.ParseAddress(inventory.Path(path).Info)
-		return hasAddress && isRenamed[address]
-	})
-	return append(others, stubs...)
 }
 
 // PlanReport returns the changes that a report would make, without writing. Devices that cannot be decoded appear in

@@ -95,6 +95,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		b.State, r.Detail, r.Remedy = StateError, "the erase failed", "fix the cause in the agent's log, then run "+formatCommand("nvme retry", b.UUID)
 		if failure := b.EraseWaits[b.UUID]; failure != "" && b.Type != arq.DeviceTypeNVMe {
 			r.Detail = "the cleanup failed: " + failure
+		} else if failure != "" {
+			r.Detail = "the erase failed: " + failure
 		}
 	case reconcile.CauseErasePending, reconcile.CauseErasing:
 		return b.describeErase(cause.Code)

@@ -124,14 +124,23 @@ func (t *tx) checkNoHeldRelative(ctx context.Context, d lockedDrive) error {
 	if _, err := t.lockTopology(ctx, host); err != nil { // waits for a bind of a relative
 		return err
 	}
-	h, usage, err := t.readUsage(ctx, host)
-	if err != nil {
+	obstacle, err := t.describeHeldRelative(ctx, host, d.ID)
+	if err != nil || obstacle == "" {
 		return err
 	}
-	if i := slices.IndexFunc(h.Devices, func(own reconcile.Device) bool { return own.ID == d.ID }); i >= 0 {
+	return d.refuse(obstacle)
+}
+
+// describeHeldRelative names a function that prevents the cleanup of a device with a cleaner. It returns "" if there is none.
+func (t *tx) describeHeldRelative(ctx context.Context, host string, device int64) (string, error) {
+	h, usage, err := t.readUsage(ctx, host)
+	if err != nil {
+		return "", err
+	}
+	if i := slices.IndexFunc(h.Devices, func(own reconcile.Device) bool { return own.ID == device }); i >= 0 {
 		if b := usage.FindCleanupBlocker(&h.Devices[i]); b != nil {
-			return d.refuse("it conflicts with " + b.String())
+			return "it conflicts with " + b.String(), nil
 		}
 	}
-	return nil
+	return "", nil
 }

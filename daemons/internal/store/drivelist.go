@@ -25,7 +25,7 @@ type Drive struct {
 	// WaitReason explains why the conductor is delaying the erase. If it is set, Instance names the instance that
 	// blocks the erase.
 	WaitReason string
-	// Failure is the error of a failed cleanup. It is empty for an NVMe drive, whose agent keeps the details.
+	// Failure is the error of a failed cleanup.
 	Failure string
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/nvme"
@@ -29,7 +30,7 @@ type EraseCandidate struct {
 	Attempt string // holder of the erase lease, if any
 	// Mismatch is set if the device's address cannot be trusted.
 	Mismatch *hardware.Mismatch
-	// IsStatusUnreadable means that the host's mismatches or guests are unknown.
+	// IsStatusUnreadable means that the host's mismatches, guests or PCI topology are unknown.
 	IsStatusUnreadable bool
 	// Guests lists the instances whose definitions name the device without an ARQ.
 	Guests []string
@@ -48,6 +49,8 @@ type EraseCandidate struct {
 	IsWithdrawn        bool         // another host has withdrawn the drive since its last erase here
 	HasUnreadableState bool         // another host has since saved a state of the drive that cannot be read
 	Allowed            bool         // an operator has overridden the erase gate for the last bind
+	HeldTwin           string       // describes the same drive's allocated device on another host, if any
+	HeldRelative       string       // describes a PCI function that prevents the cleanup, if any
 }
 
 // EraseCandidate reads the stored facts that the erase gate needs, given the owners that the device's agent names.
@@ -72,6 +75,9 @@ func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyb
 		if _, err := t.selectOne(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
 			return err
 		}
+		if err := t.addHeldDevices(ctx, &c, d); err != nil {
+			return err
+		}
 		twins, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
 		if err != nil {
 			return err
@@ -87,6 +93,22 @@ func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyb
 		return t.addFormerHosts(ctx, &c, d)
 	})
 	return c, err
+}
+
+// addHeldDevices sets the other devices that the cleanup would reach. [Store.BeginCleanup] checks them again under their locks.
+func (t *tx) addHeldDevices(ctx context.Context, c *EraseCandidate, d lockedDrive) (err error) {
+	if c.HeldTwin, err = t.describeHeldTwin(ctx, d.ID); err != nil {
+		return err
+	}
+	if isCleaned, err := t.selectOne(ctx, new(int), "SELECT 1 FROM devices d WHERE d.id = ? AND "+hasCleaner, d.ID); !isCleaned {
+		return err
+	}
+	c.HeldRelative, err = t.describeHeldRelative(ctx, c.Host, d.ID)
+	if errors.Is(err, errDamagedTopology) {
+		c.IsStatusUnreadable = true
+		return nil
+	}
+	return err
 }
 
 // DataOwners returns the owners that the agent of a device has recorded.

@@ -95,17 +95,17 @@ func (s *Store) ListRenames(ctx context.Context, host string) (renames []hardwar
 	return renames, err
 }
 
-// FinishRenames removes renames that Placement has followed. It withdraws their deployables again, because another
+// FinishRenames removes the listed renames except the pending ones. It withdraws their deployables again, because another
 // conductor may have published one that the caller has reserved since.
 //
-// It removes nothing and returns [reconcile.ErrStale] if a later move has added renames.
-func (s *Store) FinishRenames(ctx context.Context, host string, done []hardware.Rename) error {
+// It removes nothing and returns [reconcile.ErrStale] if the renames have changed since they were listed.
+func (s *Store) FinishRenames(ctx context.Context, host string, listed []hardware.Rename, pending ...hardware.Rename) error {
 	return s.write(ctx, "FinishRenames", func(t *tx) error {
 		_, register, err := t.lockRegister(ctx, host)
 		if err != nil {
 			return err
 		}
-		if len(register.Renames) > 0 && !slices.Equal(register.Renames, done) {
+		if len(register.Renames) > 0 && !slices.Equal(register.Renames, listed) {
 			return reconcile.ErrStale
 		}
 		inventory, err := t.readInventory(ctx, host)
@@ -113,11 +113,11 @@ func (s *Store) FinishRenames(ctx context.Context, host string, done []hardware.
 			return err
 		}
 		for _, d := range inventory.Devices {
-			if err := t.finishRename(ctx, &d, done); err != nil {
+			if err := t.finishRename(ctx, &d, listed); err != nil {
 				return err
 			}
 		}
-		register.Renames = nil
+		register.Renames = slices.DeleteFunc(register.Renames, func(r hardware.Rename) bool { return !slices.Contains(pending, r) })
 		return t.saveRegister(ctx, host, register)
 	})
 }

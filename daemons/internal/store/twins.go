@@ -75,13 +75,22 @@ func (t *tx) checkNoAllocatedTwin(ctx context.Context, d lockedDrive) error {
 			return err
 		}
 	}
-	with, err := t.findTwins(ctx, d.ID, nvme.Allocated)
-	if err != nil || len(with) == 0 {
+	obstacle, err := t.describeHeldTwin(ctx, d.ID)
+	if err != nil || obstacle == "" {
 		return err
 	}
-	return d.refuse(fmt.Sprintf("a guest has device %s of host %s, which has the same vendor, model and serial number; wait until that request is deleted,"+
+	return d.refuse(obstacle)
+}
+
+// describeHeldTwin names a twin that is allocated, with the remedy. It returns "" if there is none.
+func (t *tx) describeHeldTwin(ctx context.Context, device int64) (string, error) {
+	held, err := t.findTwins(ctx, device, nvme.Allocated)
+	if err != nil || len(held) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("a guest has device %s of host %s, which has the same vendor, model and serial number; wait until that request is deleted,"+
 		` or, if it is another drive, add "duplicate_serials": true to [nvme] device_spec on both hosts`,
-		with[0].UUID, with[0].Host))
+		held[0].UUID, held[0].Host), nil
 }
 
 // markTwinsDirty is called for a newly bound drive. If other hosts list the same drive as available, it marks their

@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"sync"
 	"time"
 
@@ -118,7 +119,11 @@ func (s gatedStore) BeginCleanupAfter(ctx context.Context, device, attempt strin
 	if err := s.noteCleanup(ctx, device); err != nil {
 		return err
 	}
-	return s.Store.BeginCleanup(ctx, device, attempt)
+	err := s.Store.BeginCleanup(ctx, device, attempt)
+	if refusal, isRefused := errors.AsType[*cyborg.CleanupError](err); isRefused {
+		s.gate.NoteRefusal(ctx, refusal)
+	}
+	return err
 }
 
 // FinishCleanup implements [cyborg.CleanupKeeper].

@@ -57,7 +57,7 @@ type driveView struct {
 	Erase    string                `json:"erase"`    // running, unknown, or empty if no erase has begun
 	// Waiting explains why the erase has not started.
 	Waiting string `json:"waiting,omitempty"`
-	// Failure explains why the cleanup of a device other than a drive has failed.
+	// Failure explains why the erase or cleanup has failed.
 	Failure string `json:"failure,omitempty"`
 }
 

@@ -18,19 +18,34 @@ import (
 // allocations and traits, and empties the providers that they have left. Every step can be repeated. The providers end
 // fully reserved, and the next report publishes them.
 //
-// It returns the renames that it found. After an error they are still pending.
-func (w *Writer) FollowRenames(ctx context.Context, host string) ([]hardware.Rename, error) {
+// It returns the renames that are still pending, or an error if they are unknown. An allocation that cannot move delays only
+// the renames that involve its providers.
+func (w *Writer) FollowRenames(ctx context.Context, host string) ([]PendingRename, error) {
 	renames, err := w.cfg.Store.ListRenames(ctx, host)
 	if err != nil || len(renames) == 0 {
 		return nil, err
 	}
 	run := &renaming{Writer: w, host: host, renames: renames}
-	for _, step := range []func(context.Context) error{run.readRows, run.reserveFormer, run.createProviders, run.moveAllocations, run.emptyVacated} {
+	steps := []func(context.Context) error{run.readRows, run.reserveFormer, run.createProviders, run.moveAllocations, run.emptyVacated, run.finish}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
-			return renames, fmt.Errorf("move the allocations of host %s to its new PCI addresses: %w", host, err)
+			return delayAll(renames, fmt.Errorf("cannot move the providers of host %s to its new PCI addresses: %w", host, err)), nil
 		}
 	}
-	return renames, w.cfg.Store.FinishRenames(ctx, host, renames)
+	return run.listPending(), nil
+}
+
+// PendingRename is a rename that Placement has not followed. Its device must stay withheld.
+type PendingRename struct {
+	hardware.Rename
+	Cause error
+}
+
+func delayAll(renames []hardware.Rename, cause error) (pending []PendingRename) {
+	for _, rename := range renames {
+		pending = append(pending, PendingRename{Rename: rename, Cause: cause})
+	}
+	return pending
 }
 
 // renaming is one call of [Writer.FollowRenames].
@@ -45,6 +60,8 @@ type renaming struct {
 	affected map[string]*reconcile.Deployable
 	// formerProviders holds the providers that each renamed deployable had, by its ID.
 	formerProviders map[int64][]string
+	// failed holds the transfers that Placement has not confirmed.
+	failed []transfer
 }
 
 func (r *renaming) readRows(ctx context.Context) (err error) {
@@ -126,59 +143,6 @@ func (r *renaming) createProviders(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// moveAllocations writes all allocations in one request, because each device may need the provider that another leaves.
-func (r *renaming) moveAllocations(ctx context.Context) error {
-	instances, err := r.listConsumers(ctx)
-	if err != nil {
-		return err
-	}
-	changed := map[string]placement.Allocations{}
-	var providers []string
-	for _, instance := range instances {
-		have, err := r.cfg.Placement.Allocations(ctx, instance)
-		if err != nil {
-			return err
-		}
-		history, err := r.cfg.Store.BindHistory(ctx, instance)
-		if err != nil {
-			return err
-		}
-		for i, bind := range history {
-			_, isAffected := r.affected[bind.ProviderUUID]
-			if _, isOnHost := r.findInTree(bind.ProviderUUID); isAffected || isOnHost { // the record may have a former name of the host
-				history[i].Hostname = r.host
-			}
-		}
-		want := r.planAllocation(instance, have, store.LastSet(history, r.host))
-		if maps.EqualFunc(want.Providers, have.Providers, maps.Equal) {
-			continue
-		}
-		changed[instance] = want
-		providers = append(providers, r.listDeviceProviders(want)...)
-	}
-	if len(changed) == 0 {
-		return nil
-	}
-	slices.Sort(providers)
-	return r.cfg.Placement.MoveAllocations(ctx, changed, slices.Compact(providers)...)
-}
-
-// listConsumers returns the instances that have an allocation of an affected provider.
-func (r *renaming) listConsumers(ctx context.Context) (instances []string, err error) {
-	for uuid := range r.affected {
-		if _, exists := r.findInTree(uuid); !exists {
-			continue
-		}
-		consumers, err := r.cfg.Placement.ProviderAllocations(ctx, uuid)
-		if err != nil {
-			return nil, err
-		}
-		instances = slices.AppendSeq(instances, maps.Keys(consumers))
-	}
-	slices.Sort(instances)
-	return slices.Compact(instances), nil
 }
 
 // planAllocation replaces an instance's allocations of the affected providers by those of the devices that it has. An
@@ -264,7 +228,8 @@ func (r *renaming) listDeviceProviders(a placement.Allocations) (providers []str
 func (r *renaming) emptyVacated(ctx context.Context) error {
 	for uuid, p := range r.affected {
 		provider, exists := r.findInTree(uuid)
-		if p != nil || !exists {
+		isStillAllocated := slices.ContainsFunc(r.failed, func(t transfer) bool { return t.leaves(uuid) })
+		if p != nil || !exists || isStillAllocated {
 			continue
 		}
 		empty := reconcile.ProviderState{UUID: uuid, Name: provider.Name, Parent: r.tree.Root, Generation: provider.Generation, Known: true, ClearTraits: true}
@@ -275,4 +240,36 @@ func (r *renaming) emptyVacated(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// listPending returns the renames that a failed transfer needs for its next try: those of the deployables that have one of its
+// providers, or had one that it leaves.
+func (r *renaming) listPending() (pending []PendingRename) {
+	present := map[int64]string{}
+	for provider, p := range r.affected {
+		if p != nil {
+			present[p.ID] = provider
+		}
+	}
+	for _, rename := range r.renames {
+		i := slices.IndexFunc(r.failed, func(t transfer) bool {
+			return t.involves(present[rename.Deployable]) || slices.ContainsFunc(r.formerProviders[rename.Deployable], t.leaves)
+		})
+		if i >= 0 {
+			pending = append(pending, PendingRename{Rename: rename, Cause: r.failed[i].explainFailure()})
+		}
+	}
+	return pending
+}
+
+// finish removes the renames that Placement has followed.
+func (r *renaming) finish(ctx context.Context) error {
+	var pending []hardware.Rename
+	for _, p := range r.listPending() {
+		pending = append(pending, p.Rename)
+	}
+	if len(pending) == len(r.renames) {
+		return nil
+	}
+	return r.cfg.Store.FinishRenames(ctx, r.host, r.renames, pending...)
 }

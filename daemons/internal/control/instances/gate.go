@@ -49,6 +49,8 @@ type ruling struct {
 	finding
 	reason erasepolicy.Reason
 	held   store.BindRecord // set for erasepolicy.WaitForOtherDevice
+	// obstacle is the store's own description of the cause, if it has one.
+	obstacle string
 }
 
 func newRuling(reason erasepolicy.Reason, found finding, c store.EraseCandidate) ruling {
@@ -59,6 +61,12 @@ func newRuling(reason erasepolicy.Reason, found finding, c store.EraseCandidate)
 	}
 	if reason == erasepolicy.WaitForDefinition {
 		r.instance = c.FindForeignGuest()
+	}
+	if reason == erasepolicy.WaitForTwin {
+		r.obstacle = c.HeldTwin
+	}
+	if reason == erasepolicy.WaitForRelative {
+		r.obstacle = c.HeldRelative
 	}
 	return r
 }
@@ -79,6 +87,8 @@ func (r ruling) describe(device string) string {
 	case r.reason == erasepolicy.WaitForOtherDevice:
 		return waiting + fmt.Sprintf("its ARQ %s holds the same drive as device %s of host %s; delete that ARQ first",
 			r.held.ARQUUID, r.held.DeviceUUID, r.held.Hostname)
+	case r.obstacle != "":
+		return waiting + r.obstacle
 	case r.cause != nil: // the wait ends by itself when the service answers
 		return text
 	case r.instance == "":
@@ -130,7 +140,17 @@ func (g *Gate) noteWait(ctx context.Context, device, host string, owners []cybor
 			log.InfoContext(ctx, "nvme erase delayed")
 		}
 	}
-	if err := g.Store.SetEraseWait(ctx, device, r.instance, reason); err != nil && ctx.Err() == nil {
+	g.saveReason(ctx, device, r.instance, reason)
+}
+
+// NoteRefusal stores why the store has refused a cleanup that [Gate.Check] had allowed.
+func (g *Gate) NoteRefusal(ctx context.Context, refusal *cyborg.CleanupError) {
+	r := ruling{obstacle: refusal.Reason}
+	g.saveReason(ctx, refusal.UUID, "", r.describe(refusal.UUID))
+}
+
+func (g *Gate) saveReason(ctx context.Context, device, instance, reason string) {
+	if err := g.Store.SetEraseWait(ctx, device, instance, reason); err != nil && ctx.Err() == nil {
 		g.Log.WarnContext(ctx, "cannot store the reason for a delayed erase", "device", device, "error", err)
 	}
 }

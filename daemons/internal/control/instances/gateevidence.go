@@ -48,6 +48,8 @@ func storedFacts(c store.EraseCandidate) erasepolicy.ConductorFacts {
 		IsDefinedForGuest:     c.FindForeignGuest() != "",
 		IsHeldElsewhere:       len(c.Bound) > 0,
 		HostOwners:            make([]erasepolicy.OwnerEvidence, len(c.Unrecorded)+len(c.Released)),
+		HasHeldTwin:           c.HeldTwin != "",
+		HasHeldRelative:       c.HeldRelative != "",
 		IsAllowed:             c.Allowed,
 		IsWithdrawnElsewhere:  c.IsWithdrawn,
 		IsOtherCopyUnreadable: c.HasUnreadableState,

@@ -99,7 +99,13 @@ func (f *fixture) finishRenames(want int) {
 	if err := f.FinishRenames(f.ctx, f.host, renames[1:]); !errors.Is(err, reconcile.ErrStale) {
 		f.Errorf("FinishRenames() of an outdated list: %v, want ErrStale", err)
 	}
-	f.ok(f.FinishRenames(f.ctx, f.host, renames))
+	f.ok(f.FinishRenames(f.ctx, f.host, renames, renames[0]))
+	pending, err := f.ListRenames(f.ctx, f.host)
+	f.ok(err)
+	if len(pending) != 1 || pending[0] != renames[0] {
+		f.Errorf("ListRenames() = %+v, want only %+v", pending, renames[0])
+	}
+	f.ok(f.FinishRenames(f.ctx, f.host, pending))
 	if left, err := f.ListRenames(f.ctx, f.host); err != nil || left != nil {
 		f.Errorf("ListRenames() = %+v, %v, want none", left, err)
 	}
