@@ -76,11 +76,11 @@ func (c Config) poolConfig() pool.Config {
 			Adopt: func(address, serial string) string {
 				return "run cyborg-agent nvme adopt " + address + " --serial " + serial
 			},
-			Retry:  func(device string) string { return "run cyborg-manage nvme retry " + device },
-			Forget: func(device string) string { return "run cyborg-manage nvme force-available " + device + " --force" },
+			Retry:  func(device string) string { return "run cyborg-manage device clean " + device },
+			Forget: func(device string) string { return "run cyborg-manage device mark-clean " + device + " --reason TEXT" },
 			Force: func(address, serial, device string) string {
 				return "erase it by other means and run cyborg-agent nvme force-available " + address + " --serial " + serial +
-					" --force and then cyborg-manage nvme force-available " + device + " --force"
+					" --force and then cyborg-manage device mark-clean " + device + " --reason TEXT"
 			},
 		},
 	}

@@ -17,6 +17,8 @@ type Command struct {
 	Short, Long string
 	// Example is a complete command line.
 	Example string
+	// IsHidden omits the command from the help of its parents and from shell completion.
+	IsHidden bool
 	// MinArgs and MaxArgs limit the number of positional arguments.
 	MinArgs, MaxArgs int
 	// Flags are accepted by the command and its sub-commands.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
@@ -17,7 +18,8 @@ func (n *node) synopsis() string {
 func (t *tree) runnableCommands(parent *node) []*node {
 	var found []*node
 	for _, n := range t.nodes[1:] {
-		if n.Run != nil && hasPrefix(n.path, parent.path) {
+		isListed := !n.IsHidden || n == parent
+		if n.Run != nil && isListed && hasPrefix(n.path, parent.path) {
 			found = append(found, n)
 		}
 	}
@@ -36,16 +38,17 @@ func (t *tree) addUsage(n *node, err error) error {
 func (t *tree) writeHelp(n *node) {
 	w := t.Stdout
 	usage := strings.TrimSpace(t.Source.Program + " [OPTION]... " + n.synopsis())
+	hasCommands := slices.ContainsFunc(n.Commands, func(c Command) bool { return !c.IsHidden })
 	if n.Run == nil {
 		usage += " COMMAND"
-	} else if len(n.Commands) > 0 {
+	} else if hasCommands {
 		usage += " [COMMAND]"
 	}
 	fmt.Fprintf(w, "usage: %s\n\n%s.\n", usage, n.Short)
 	if n.Long != "" {
 		fmt.Fprintf(w, "\n%s\n", n.Long)
 	}
-	if len(n.Commands) > 0 {
+	if hasCommands {
 		fmt.Fprint(w, "\nCommands:\n")
 		for _, command := range t.runnableCommands(n) {
 			config.HelpLine(w, command.synopsis(), command.Short)

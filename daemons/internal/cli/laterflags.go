@@ -9,9 +9,24 @@ import (
 // laterFlags lists, by command, the flags that share a prefix with a flag of an earlier release. The numbers are those
 // of the releases in docs/compatibility.md. `make compat` fails if an entry is missing.
 var laterFlags = map[string]map[string]int{
-	"cyborg-conductor forget-host": {"output": 3},
-	"cyborg-manage arq restore":    {"device": 4},
-	"cyborg-standalone serve":      {"demo": 3, "state-dir": 3, "sysfs": 3}, // the last two could not be abbreviated before
+	"cyborg-conductor forget-host":          {"output": 3, "dry-run": 6, "reason": 6},
+	"cyborg-conductor nvme force-available": {"dry-run": 6, "reason": 6},
+	"cyborg-conductor nvme retry":           {"dry-run": 6, "reason": 6},
+	"cyborg-conductor release-step":         {"dry-run": 6, "reason": 6},
+	"cyborg-manage arq restore":             {"device": 4},
+	"cyborg-manage device acknowledge":      {"dry-run": 6},
+	"cyborg-manage device disable":          {"dry-run": 6},
+	"cyborg-manage device enable":           {"dry-run": 6},
+	"cyborg-manage device identify":         {"dry-run": 6},
+	"cyborg-manage host drain":              {"dry-run": 6},
+	"cyborg-manage host forget":             {"dry-run": 6, "output": 6},
+	"cyborg-manage host resume":             {"dry-run": 6},
+	"cyborg-manage nvme allow-erase":        {"dry-run": 6},
+	"cyborg-manage nvme force-available":    {"dry-run": 6},
+	"cyborg-manage nvme retry":              {"dry-run": 6},
+	"cyborg-manage operation release":       {"dry-run": 6},
+	"cyborg-manage provider sync":           {"dry-run": 6},
+	"cyborg-standalone serve":               {"demo": 3, "state-dir": 3, "sysfs": 3}, // the last two could not be abbreviated before
 }
 
 // markLaterFlags returns a copy of a command's flags with FlagSince set from laterFlags.

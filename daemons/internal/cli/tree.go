@@ -47,7 +47,7 @@ func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
 	}
 	// Cobra offers shell completion only for runnable commands, so give every command an empty Run function. The
 	// selected command later gets a RunE function, which takes precedence.
-	command := &cobra.Command{Use: c.Use, Short: c.Short, Run: func(*cobra.Command, []string) {}}
+	command := &cobra.Command{Use: c.Use, Short: c.Short, Hidden: c.IsHidden, Run: func(*cobra.Command, []string) {}}
 	// Cobra keeps completion functions in a global map for ever, so a process that runs many commands must not add them.
 	if t.isCompletion() {
 		if err := addFlagCompletion(command, schema.Options()); err != nil {

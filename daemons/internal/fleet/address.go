@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -37,4 +38,31 @@ func (cardOf CardFinder) addCards(functions []hardware.Address) []hardware.Addre
 		}
 	}
 	return addresses
+}
+
+// hasAddress reports whether an address that names the device contains part.
+func (d *Device) hasAddress(part string) bool {
+	if a, err := pci.ParseAddress(part); err == nil && len(part) > len(a.String()) { // as nvidia-smi, virsh or lshw prints it
+		part = a.String()
+	}
+	if containsFold(part, d.Address) {
+		return true
+	}
+	var functions []hardware.Address
+	for _, info := range d.handles {
+		if function, ok := hardware.ParseAddress(info); ok {
+			functions = append(functions, function)
+		} else if containsFold(part, info) {
+			return true
+		}
+	}
+	addresses := CardFinder(d.findCard).addCards(functions)
+	return slices.ContainsFunc(addresses, func(a hardware.Address) bool { return containsFold(part, a.String()) })
+}
+
+func (d *Device) findCard(function hardware.Address) hardware.Address {
+	if card, ok := d.topology.Parent(pci.Address(function)); ok {
+		return hardware.Address(card)
+	}
+	return function
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // Overview is the state of all hosts according to the database.
@@ -107,7 +108,8 @@ type Device struct {
 	Erase     *Erase     `json:"erase,omitempty"` // set in [StateCleaning]
 	Set       *Set       `json:"set,omitempty"`
 
-	handles []string // attach_info, parsed only when needed
+	handles  []string     // attach_info, parsed only when needed
+	topology pci.Topology // of the host
 }
 
 // Provider is a deployable, which Placement knows as a resource provider.

@@ -5,14 +5,13 @@ import (
 	"iter"
 	"slices"
 	"strings"
-
-	"github.com/go-cyborg/cyborg/pci"
 )
 
 // Filter selects the devices that match all of its non-empty fields, ignoring case.
 type Filter struct {
 	Host, Type, Class, Instance, Project string
-	// Model and Address match substrings. Model also matches VENDOR:PRODUCT, and Address also matches attach handles.
+	// Model and Address match substrings. Model also matches VENDOR:PRODUCT, and Address also matches attach handles
+	// and the cards of virtual functions.
 	Model, Address string
 	State          State
 	// Unschedulable selects the devices with at least one unschedulable unit.
@@ -40,13 +39,6 @@ func (f Filter) matches(d *Device) bool {
 
 func (d *Device) hasModel(part string) bool {
 	return containsFold(part, d.Model, d.IDs) || containsFold(part, d.Vendor+":"+d.Product)
-}
-
-func (d *Device) hasAddress(part string) bool {
-	if a, err := pci.ParseAddress(part); err == nil && len(part) > len(a.String()) { // as nvidia-smi, virsh or lshw prints it
-		part = a.String()
-	}
-	return containsFold(part, d.Address) || slices.ContainsFunc(d.handles, func(info string) bool { return containsFold(part, AddressOf(info)) })
 }
 
 func (o *Overview) selectDevices(f Filter) iter.Seq[*Device] {

@@ -21,7 +21,7 @@ func consentTable() extensionTable {
 		columns: []string{
 			"device_uuid VARCHAR(36) NOT NULL PRIMARY KEY", "created_at {time} NOT NULL", "kind VARCHAR(32) NOT NULL", "token VARCHAR(64) NOT NULL",
 		},
-		feature: "passing nvme allow-erase and force-available on to agents",
+		feature: "passing device clean --discard-data and device mark-clean on to agents",
 	}
 }
 

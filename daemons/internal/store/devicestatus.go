@@ -9,14 +9,11 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// The audited actions that change the status of a device. The last one holds the reason why a device is disabled.
+// The audited actions that change the status of a device. Their entries hold the reasons, and the disabled members of a set.
 const (
 	ActionDisable = "device disable"
 	ActionEnable  = "device enable"
 )
-
-const selectStatusChanges = "SELECT uuid, created_at, actor, `action`, subject, COALESCE(detail, '') AS detail FROM go_cyborg_audit_log" +
-	" WHERE `action` IN ('" + ActionDisable + "', '" + ActionEnable + "')"
 
 // SetDeviceStatus enables a device or puts it into maintenance. A missing
 // device is an [*arq.NotFoundError].
@@ -25,26 +22,91 @@ const selectStatusChanges = "SELECT uuid, created_at, actor, `action`, subject, 
 // should update Placement and then pass the returned claims to [Store.Offer]. If the caller does not, the next report
 // publishes the deployables. A device in maintenance stays published, because every report reserves its inventory.
 func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error) {
-	entry := AuditEntry{ID: uuid.NewString(), Actor: "REST API", Action: ActionEnable, Subject: id}
-	return s.setDeviceStatus(ctx, id, status, func(t *tx) error {
-		if status != reconcile.StatusEnabled {
-			return nil
+	return s.setDeviceStatus(ctx, id, func(t *tx, _ string, recorded disablement) (string, error) {
+		endsRecord := status == reconcile.StatusEnabled && !recorded.isEmpty()
+		widensRecord := status != reconcile.StatusEnabled && recorded.hasNamedMember
+		if endsRecord || widensRecord {
+			return status, t.appendAudit(ctx, newAPIStatusEntry(id, status))
 		}
-		return t.endDisableReason(ctx, entry)
+		return status, nil
 	})
 }
 
-// SetDeviceStatusAudited is like [Store.SetDeviceStatus] for the subject of an entry with [ActionDisable] or [ActionEnable].
-// It stores the entry in the same transaction, and returns [ErrNoExtensions] without the extension tables.
-func (s *Store) SetDeviceStatusAudited(ctx context.Context, e AuditEntry) (withdrawn []reconcile.Claim, err error) {
-	status := reconcile.StatusMaintaining
-	if e.Action == ActionEnable {
-		status = reconcile.StatusEnabled
+// newAPIStatusEntry describes a change that has no audit entry of its own.
+func newAPIStatusEntry(device, status string) AuditEntry {
+	e := AuditEntry{ID: uuid.NewString(), Actor: "REST API", Action: ActionDisable, Subject: device}
+	if status == reconcile.StatusEnabled {
+		e.Action = ActionEnable
 	}
-	return s.setDeviceStatus(ctx, e.Subject, status, func(t *tx) error { return t.appendAudit(ctx, e) })
+	return e
 }
 
-func (s *Store) setDeviceStatus(ctx context.Context, id, status string, audit func(*tx) error) (withdrawn []reconcile.Claim, err error) {
+// StatusChange is the result of [Store.SetDeviceStatusAudited].
+type StatusChange struct {
+	Withdrawn []reconcile.Claim
+	IsEnabled bool
+	IsChange  bool // of the status, a member or a reason
+
+	remaining disablement
+}
+
+// DescribeReasons says why the device is still disabled.
+func (c StatusChange) DescribeReasons(d *reconcile.Device) string { return c.remaining.describe(d) }
+
+// SetDeviceStatusAudited is like [Store.SetDeviceStatus] for the subject of an entry with [ActionDisable] or [ActionEnable].
+// It stores the entry in the same transaction, and returns [ErrNoExtensions] without the extension tables.
+//
+// If members of a set are given, the entry applies to each of them. The set is disabled while any member is.
+func (s *Store) SetDeviceStatusAudited(ctx context.Context, e AuditEntry, members ...reconcile.Handle) (StatusChange, error) {
+	entries := splitByMember(e, members)
+	var result StatusChange
+	withdrawn, err := s.setDeviceStatus(ctx, e.Subject, func(t *tx, was string, before disablement) (string, error) {
+		wasEnabled := was == reconcile.StatusEnabled
+		if isOutdated := wasEnabled != before.isEmpty(); isOutdated { // as after a change through an API
+			missed := newAPIStatusEntry(e.Subject, was)
+			missed.Actor = "unknown"
+			before = before.apply(missed)
+			if err := t.appendAudit(ctx, missed); err != nil {
+				return "", err
+			}
+		}
+		after := before
+		for _, entry := range entries {
+			if err := t.appendAudit(ctx, entry); err != nil {
+				return "", err
+			}
+			after = after.apply(entry)
+		}
+		result = StatusChange{IsEnabled: after.isEmpty(), IsChange: t.maybeCommitted || !slices.Equal(before.parts, after.parts), remaining: after}
+		if result.IsEnabled {
+			return reconcile.StatusEnabled, nil
+		}
+		return reconcile.StatusMaintaining, nil
+	})
+	result.Withdrawn = withdrawn
+	return result, err
+}
+
+// splitByMember returns one entry for each member, or else the entry itself.
+func splitByMember(e AuditEntry, members []reconcile.Handle) []AuditEntry {
+	if len(members) == 0 {
+		if memberDetail.MatchString(e.Detail) { // a reason that was copied from the log must not name a member
+			e.Detail = "note: " + e.Detail
+		}
+		return []AuditEntry{e}
+	}
+	entries := slices.Repeat([]AuditEntry{e}, len(members))
+	for i, member := range members {
+		entries[i].ID = uuid.NewString()
+		entries[i].Detail = formatMemberDetail(member, e.Detail)
+	}
+	return entries
+}
+
+// statusDecision writes the audit entries of a locked device, and returns its new status.
+type statusDecision func(t *tx, was string, recorded disablement) (status string, err error)
+
+func (s *Store) setDeviceStatus(ctx context.Context, id string, decide statusDecision) (withdrawn []reconcile.Claim, err error) {
 	err = s.write(ctx, "SetDeviceStatus", func(t *tx) error {
 		if !t.maybeCommitted { // otherwise the earlier claims may be valid, and Offer skips those that are not
 			withdrawn = nil
@@ -56,46 +118,20 @@ func (s *Store) setDeviceStatus(ctx context.Context, id, status string, audit fu
 		if err := requireFound("Device", id)(t.lockOne(ctx, &was, "id, status", "devices", "uuid = ?", id)); err != nil {
 			return err
 		}
-		if _, err := t.exec(ctx, "UPDATE devices SET status = ?, updated_at = ? WHERE id = ?", status, t.now(), was.ID); err != nil {
+		recorded, err := t.readDisablement(ctx, id)
+		if err != nil {
 			return err
 		}
-		if err := audit(t); err != nil || status != reconcile.StatusEnabled || was.Status == status {
+		status, err := decide(t, was.Status, recorded)
+		if err != nil {
+			return err
+		}
+		_, err = t.exec(ctx, "UPDATE devices SET status = ?, updated_at = ? WHERE id = ?", status, t.now(), was.ID)
+		if err != nil || status != reconcile.StatusEnabled || was.Status == status {
 			return err
 		}
 		withdrawn, err = t.withdrawDevice(ctx, was.ID)
 		return err
 	})
 	return withdrawn, err
-}
-
-// endDisableReason stores enabling if the audit log says that its device is disabled. The views would otherwise show the
-// old reason when the device is next disabled through the API.
-func (t *tx) endDisableReason(ctx context.Context, enabling AuditEntry) error {
-	if extended, err := t.hasExtensions(ctx); !extended {
-		return err
-	}
-	var last AuditEntry
-	_, err := t.selectOne(ctx, &last, selectStatusChanges+" AND subject = ? ORDER BY id DESC LIMIT 1", enabling.Subject)
-	if err != nil || last.Action != ActionDisable {
-		return err
-	}
-	return t.appendAudit(ctx, enabling)
-}
-
-func (t *tx) readDisableReasons(ctx context.Context, f *Fleet) error {
-	isDisabled := func(d reconcile.Device) bool { return d.Status == reconcile.StatusMaintaining }
-	if !f.HasExtensions || !slices.ContainsFunc(f.Hosts, func(h *Host) bool { return slices.ContainsFunc(h.Devices, isDisabled) }) {
-		return nil
-	}
-	var entries []AuditEntry
-	err := t.selectAll(ctx, &entries, selectStatusChanges+" ORDER BY id")
-	f.DisableReasons = map[string]string{}
-	for _, e := range entries {
-		if e.Action == ActionEnable {
-			delete(f.DisableReasons, e.Subject)
-		} else if e.Detail != "" {
-			f.DisableReasons[e.Subject] = e.Detail
-		}
-	}
-	return err
 }

@@ -86,7 +86,7 @@ func (t *tx) completeDriveUse(ctx context.Context, device int64, use *DriveUse) 
 	}
 	var forced *time.Time
 	if _, err := t.selectOne(ctx, &forced, "SELECT created_at FROM go_cyborg_audit_log"+
-		" WHERE `action` = 'nvme force-available' AND subject = ? ORDER BY id DESC LIMIT 1", use.UUID); err != nil {
+		" WHERE `action` = '"+ActionMarkClean+"' AND subject = ? ORDER BY id DESC LIMIT 1", use.UUID); err != nil {
 		return err
 	}
 	use.BindRecord, use.BoundAt, use.ForcedAt = last.BindRecord, utc(last.Created), utc(forced)

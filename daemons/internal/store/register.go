@@ -129,26 +129,6 @@ func (t *tx) readCensusResult(ctx context.Context, host string) (hardware.Census
 	return hardware.CensusResult{Mismatches: status.Mismatches, Renumberings: register.Renumberings}, err
 }
 
-// IdentifyFunctions applies [hardware.Register.Confirm] and stores the audit entry. The host's next census acts on it.
-func (s *Store) IdentifyFunctions(ctx context.Context, host string, found map[hardware.Address]*hardware.Address, e AuditEntry) error {
-	return s.write(ctx, "IdentifyFunctions", func(t *tx) error {
-		record, register, err := t.lockRegister(ctx, host)
-		if err != nil {
-			return err
-		}
-		if err := register.Confirm(found, record.Status); err != nil {
-			return err
-		}
-		if err := t.saveRegister(ctx, host, register); err != nil {
-			return err
-		}
-		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil { // so that the next period reaches checkCensus
-			return err
-		}
-		return t.appendAudit(ctx, e)
-	})
-}
-
 // acceptSelection applies [hardware.Register.AcceptSelection] to a host whose hardware record is locked.
 func (t *tx) acceptSelection(ctx context.Context, host string, card hardware.Address) (found bool, err error) {
 	if present, err := t.hasVersion(ctx, registerVersion); !present {

@@ -41,7 +41,7 @@ func (d Daemon) nvmeCommand() cli.Command {
 			Example: Program + " nvme erase 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.eraseDrive),
 		}, {
 			Use: "force-available ADDRESS --serial SERIAL --force", Short: "Confirm on this host that a drive whose erase failed is clean",
-			Long:    "Needed only if the conductors cannot pass on cyborg-manage nvme force-available. Warning: the next guest can read what is on the drive.",
+			Long:    "Needed only if the conductors cannot pass on cyborg-manage device mark-clean. Warning: the next guest can read what is on the drive.",
 			Flags:   []config.Option{cli.BoolFlag("force", "confirm that the drive was erased by other means")},
 			Example: Program + " nvme force-available 0000:5e:00.0 --serial S4CNNX0N800123 --force", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.forceDrive),
 		}, {
@@ -114,7 +114,7 @@ func (t nvmeTool) adoptDrive(ctx context.Context) error {
 	state := ""
 	for _, s := range t.drives.Drives() {
 		if s.Address == address && s.State == nvme.Failed {
-			state = "; it is in error, so run cyborg-manage nvme retry " + s.Device + " as well"
+			state = "; it is in error, so run cyborg-manage device clean " + s.Device + " as well"
 		}
 	}
 	_, err := fmt.Fprintf(t.Stdout, "%s is adopted: the agent erases it in its next pass%s\n", address, state)
@@ -149,7 +149,7 @@ func (t nvmeTool) forceDrive(ctx context.Context) error {
 	if err := t.drives.Force(ctx, address, serial); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(t.Stdout, "%s is confirmed as clean: now run cyborg-manage nvme force-available DEVICE --force\n", address)
+	_, err := fmt.Fprintf(t.Stdout, "%s is confirmed as clean: now run cyborg-manage device mark-clean DEVICE --reason TEXT\n", address)
 	return err
 }
 

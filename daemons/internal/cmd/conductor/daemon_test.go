@@ -104,7 +104,7 @@ func TestHelp(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"-h"}} {
 		var out, problems bytes.Buffer
 		code := conductorcmd.Daemon{}.Main(t.Context(), service.Invocation{Args: args, Stdout: &out, Stderr: &problems})
-		for _, want := range []string{"plan --hostname HOST", "forget-host HOST", "release-step HANDLE", "nvme force-available DEVICE", "check-config"} {
+		for _, want := range []string{"plan --hostname HOST", "forget-host HOST", "release-step HANDLE", "check-config"} {
 			if code != 0 || !strings.Contains(out.String(), want) {
 				t.Errorf("%q: exit code %d, no %q: %s%s", args, code, want, &out, &problems)
 			}

@@ -20,9 +20,8 @@ func (t Tool) arqPurgeCommand() cli.Command {
 		Use: "purge", Short: "Delete old ARQs that have no instance, attach handle or pending operation",
 		Long:    "No device is affected. The command lists the ARQs that it deletes and writes an audit record.",
 		Example: Program + " arq purge --older-than 30d --dry-run",
-		Flags: append(cli.OutputFlags(),
+		Flags: changeFlags(
 			cli.StringFlag("older-than AGE", "required: time since the ARQ last changed, such as 12h or 30d"),
-			cli.BoolFlag("dry-run", "list the ARQs and change nothing"),
 			cli.BoolFlag("force", "allow an age below one hour, which can fail running builds")),
 		Run: t.withStore((*session).purgeARQs),
 	}
@@ -43,12 +42,18 @@ func (s *session) parseDurationFlag(flag string) (time.Duration, error) {
 	return duration, nil
 }
 
+// purgedARQ is one row of "arq purge".
+type purgedARQ struct {
+	store.UnusedARQ
+	change
+}
+
 func (s *session) purgeARQs(ctx context.Context) error {
 	age, err := s.parseDurationFlag("older-than")
 	if err != nil {
 		return err
 	}
-	if age < minPurgeAge && !s.Bool("force") && !s.Bool("dry-run") {
+	if age < minPurgeAge && !s.Bool("force") && !s.isDryRun() {
 		return cli.Usagef("an age below one hour can delete ARQs that Nova is about to bind; choose a larger one, or add --force")
 	}
 	unused, err := s.store.UnusedARQs(ctx, age)
@@ -56,11 +61,15 @@ func (s *session) purgeARQs(ctx context.Context) error {
 		return err
 	}
 	summary := "ARQs that would be deleted:"
-	if !s.Bool("dry-run") {
+	if !s.isDryRun() {
 		summary = "ARQs deleted:"
 		unused, err = s.deleteUnusedARQs(ctx, unused, age)
 	}
-	err = errors.Join(err, cli.WriteList(s.Call, unused, []string{"ARQ", "STATE", "PROJECT"}, func(q store.UnusedARQ) []string {
+	rows := make([]purgedARQ, len(unused))
+	for i, q := range unused {
+		rows[i] = purgedARQ{q, s.newChange(true)}
+	}
+	err = errors.Join(err, cli.WriteList(s.Call, rows, []string{"ARQ", "STATE", "PROJECT"}, func(q purgedARQ) []string {
 		return []string{q.UUID, string(q.State), q.Project}
 	}))
 	fmt.Fprintln(s.Stderr, summary, len(unused))
@@ -72,7 +81,7 @@ func (s *session) deleteUnusedARQs(ctx context.Context, unused []store.UnusedARQ
 	if len(unused) == 0 {
 		return nil, nil
 	}
-	entry := s.newAuditEntry("arq purge", "", fmt.Sprintf("%d unused ARQs older than %s", len(unused), s.String("older-than")))
+	entry := s.newAuditEntry("arq purge", "", s.appendReason(fmt.Sprintf("%d unused ARQs older than %s", len(unused), s.String("older-than"))))
 	if err := s.store.AppendAudit(ctx, entry); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 )
 
@@ -17,12 +16,19 @@ func (t Tool) arqReleaseCommand() cli.Command {
 		Long: "The device goes to the next guest, and an NVMe drive is erased first. The command refuses while the instance " +
 			"has an allocation or a task, or Nova shows it on a host. It writes an audit record.",
 		Example: Program + " arq release --dry-run " + exampleUUID, MinArgs: 1, MaxArgs: 1,
-		Flags: []config.Option{
-			cli.BoolFlag("dry-run", "run the checks and change nothing"),
-			cli.BoolFlag("force", "override the checks; a guest may still use the device"),
-		},
-		Run: t.withStore((*session).releaseARQ),
+		Flags: changeFlags(cli.BoolFlag("force", "override the checks; a guest may still use the device")),
+		Run:   t.withStore((*session).releaseARQ),
 	}
+}
+
+// releasedARQ is the output of "arq release".
+type releasedARQ struct {
+	UUID     string `json:"uuid"`
+	Instance string `json:"instance_uuid"`
+	Host     string `json:"host"`
+	Device   string `json:"device_uuid"`
+	Evidence string `json:"evidence"`
+	change
 }
 
 func (s *session) releaseARQ(ctx context.Context) error {
@@ -41,21 +47,20 @@ func (s *session) releaseARQ(ctx context.Context) error {
 		evidence = "forced: " + err.Error()
 	}
 	detail := fmt.Sprintf("instance %q, project %q, host %q, device %q; %s", q.InstanceUUID, q.ProjectID, q.Hostname, q.Device.UUID, evidence)
-	verb, tense := "would release", "would"
-	if !s.Bool("dry-run") {
-		audit := s.newAuditEntry("arq release", q.UUID, detail)
+	if !s.isDryRun() {
+		audit := s.newAuditEntry("arq release", q.UUID, s.appendReason(detail))
 		if _, err := s.store.DeleteOfInstance(ctx, q.UUID, q.InstanceUUID, &audit); err != nil {
 			return fmt.Errorf("release ARQ %s: %w", q.UUID, err)
 		}
-		verb, tense = "released", "will"
 	}
-	fmt.Fprintf(s.Stdout, "%s ARQ %s: %s\n", verb, q.UUID, cli.Printable(detail))
+	lines := []string{fmt.Sprintf("%s ARQ %s: %s", s.chooseTense("released", "would release"), q.UUID, detail)}
 	if q.Device.Type == arq.DeviceTypeNVMe {
-		fmt.Fprintf(s.Stdout, "the NVMe drive %s be erased\n", tense)
+		lines = append(lines, "the NVMe drive "+s.chooseTense("will", "would")+" be erased")
 	} else if q.Device.NeedsCleanup() {
-		fmt.Fprintf(s.Stdout, "the device %s be cleaned\n", tense)
+		lines = append(lines, "the device "+s.chooseTense("will", "would")+" be cleaned")
 	}
-	return nil
+	result := releasedARQ{UUID: q.UUID, Instance: q.InstanceUUID, Host: q.Hostname, Device: q.Device.UUID, Evidence: evidence, change: s.newChange(true)}
+	return s.writeChange(result, lines...)
 }
 
 // checkInstanceGone returns an error if the ARQ's instance might still be using its devices. Otherwise it returns a

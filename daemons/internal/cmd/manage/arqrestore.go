@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -11,7 +12,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/operations"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -27,11 +27,10 @@ func (t Tool) arqRestoreCommand() cli.Command {
 			"devices. The restored drives keep their data. If the devices cannot be identified, the candidates are disabled.\n" +
 			"The command is audited and safe to repeat.",
 		Example: Program + " arq restore " + exampleUUID,
-		Flags: []config.Option{
-			cli.BoolFlag("dry-run", "show the changes without making them"),
+		Flags: changeFlags(
 			cli.BoolFlag("all", "restore every server whose ARQs or allocation the audit finds missing or outdated"),
-			cli.StringFlag("device LIST", "PCI addresses or attach handle UUIDs that the server has, separated by commas"),
-		},
+			cli.StringFlag("device LIST", "PCI addresses, or UUIDs of devices or attach handles, that the server has, separated by commas"),
+		),
 		MaxArgs: 1, Run: t.runActions((*session).checkRestoreArgs, (*session).connectPlacement, (*session).openStore, (*session).assemble, (*session).restoreARQs),
 	}
 }
@@ -52,6 +51,25 @@ func (s *session) checkRestoreArgs(context.Context) error {
 type restoreRun struct {
 	*session
 	*agentLink
+	progress io.Writer // discards the text if the output is JSON
+	servers  []restoredServer
+}
+
+// restoreResult is the output of "arq restore".
+type restoreResult struct {
+	Servers []restoredServer `json:"servers"`
+	change
+}
+
+type restoredServer struct {
+	Instance           string   `json:"instance_uuid"`
+	Host               string   `json:"host,omitempty"`
+	Devices            []string `json:"devices,omitempty"` // one for each bound ARQ
+	Released           []string `json:"released_arqs,omitempty"`
+	Withheld           []string `json:"withheld_devices,omitempty"`
+	AllocationRepaired bool     `json:"allocation_repaired"`
+	Error              string   `json:"error,omitempty"`
+	change
 }
 
 func (s *session) restoreARQs(ctx context.Context) error {
@@ -59,24 +77,30 @@ func (s *session) restoreARQs(ctx context.Context) error {
 		return s.cloud.NovaErr
 	}
 	ctx = rpc.WithRequest(ctx, rpc.AdminContext())
-	r := restoreRun{s, s.newAgentLink(ctx)}
+	r := &restoreRun{session: s, agentLink: s.newAgentLink(ctx), progress: s.Stdout, servers: []restoredServer{}}
 	defer r.close()
-	if s.Bool("all") {
-		return r.restoreAll(ctx)
+	if s.Format() == "json" {
+		r.progress = io.Discard
 	}
-	instance := uuid.MustParse(s.Args[0]).String()
-	if err := r.restoreServer(ctx, instance); err != nil {
+	restore := r.restoreNamed
+	if s.Bool("all") {
+		restore = r.restoreAll
+	}
+	err := restore(ctx)
+	isNeeded := slices.ContainsFunc(r.servers, restoredServer.isNeeded)
+	return s.writePartialChange(err, restoreResult{Servers: r.servers, change: s.newChange(isNeeded)})
+}
+
+func (r *restoreRun) restoreNamed(ctx context.Context) error {
+	instance := uuid.MustParse(r.Args[0]).String()
+	if err := r.restoreServer(ctx, instance); err != nil || r.isDryRun() {
 		return err
 	}
-	if s.Bool("dry-run") {
-		fmt.Fprintln(s.Stdout, "dry run: nothing was changed")
-	} else {
-		fmt.Fprintf(s.Stdout, "restored; if the guest lacks its devices, run: openstack server reboot --hard %s\n", instance)
-	}
+	fmt.Fprintf(r.progress, "restored; if the guest lacks its devices, run: openstack server reboot --hard %s\n", instance)
 	return nil
 }
 
-func (r restoreRun) restoreAll(ctx context.Context) error {
+func (r *restoreRun) restoreAll(ctx context.Context) error {
 	if r.cloud.Nova == nil {
 		return errors.New("[nova] is missing: the servers cannot be listed")
 	}
@@ -91,7 +115,7 @@ func (r restoreRun) restoreAll(ctx context.Context) error {
 	}
 	servers, failed := report.ListUnrestored(), 0
 	for _, instance := range servers {
-		fmt.Fprintf(r.Stdout, "server %s\n", cli.Printable(instance))
+		fmt.Fprintf(r.progress, "server %s\n", cli.Printable(instance))
 		if err := r.restoreServer(ctx, instance); ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		} else if err != nil {
@@ -99,11 +123,8 @@ func (r restoreRun) restoreAll(ctx context.Context) error {
 			fmt.Fprintln(r.Stderr, "error:", cli.Printable(err.Error()))
 		}
 	}
-	verb := "restored"
-	if r.Bool("dry-run") {
-		verb = "dry run: nothing was changed; can be restored"
-	}
-	fmt.Fprintf(r.Stdout, "%s: %d of %d servers\n", verb, len(servers)-failed, len(servers))
+	verb := r.chooseTense("restored", "can be restored")
+	fmt.Fprintf(r.progress, "%s: %d of %d servers\n", verb, len(servers)-failed, len(servers))
 	switch {
 	case len(report.Missing) > 0:
 		return fmt.Errorf("other servers may need a restore; run the command again: %s", strings.Join(report.Missing, "; "))
@@ -113,17 +134,18 @@ func (r restoreRun) restoreAll(ctx context.Context) error {
 	return nil
 }
 
-func (r restoreRun) restoreServer(ctx context.Context, instance string) error {
+func (r *restoreRun) restoreServer(ctx context.Context, instance string) error {
 	restorer := instances.Restorer{Store: r.store, Cloud: r.plane.Cloud, Capacity: r.plane.Capacity, AskHost: r.askHost}
 	result, err := restorer.Restore(ctx, instances.Order{
-		Instance: instance, Audit: r.newAuditEntry("arq restore", instance, ""), DryRun: r.Bool("dry-run"),
-		Devices: strings.FieldsFunc(r.String("device"), func(c rune) bool { return c == ',' || c == ' ' }),
+		Instance: instance, Audit: r.newAuditEntry("arq restore", instance, r.String("reason")), DryRun: r.isDryRun(),
+		Devices: r.resolveHandles(ctx, strings.FieldsFunc(r.String("device"), func(c rune) bool { return c == ',' || c == ' ' })),
 	})
 	r.writeResult(result)
+	r.addServer(instance, result, err)
 	if err != nil {
 		return fmt.Errorf("cannot restore instance %s: %w", instance, err)
 	}
-	if r.Bool("dry-run") {
+	if r.isDryRun() {
 		return nil
 	}
 	if err := r.applyOnHosts(ctx, result); err != nil {
@@ -132,22 +154,38 @@ func (r restoreRun) restoreServer(ctx context.Context, instance string) error {
 	return nil
 }
 
-func (r restoreRun) writeResult(result instances.Result) {
+func (r *restoreRun) addServer(instance string, result instances.Result, failure error) {
+	server := restoredServer{
+		Instance: instance, Host: result.Host, Withheld: result.Withheld, AllocationRepaired: result.AllocationRepaired, change: r.newChange(result.IsChange),
+	}
 	for _, q := range result.Bound {
-		fmt.Fprintf(r.Stdout, "bind %s device %s at %s on %s\n",
+		server.Devices = append(server.Devices, q.Device.UUID)
+	}
+	for _, released := range result.Released {
+		server.Released = append(server.Released, released.Before.UUID)
+	}
+	if failure != nil {
+		server.Error = failure.Error()
+	}
+	r.servers = append(r.servers, server)
+}
+
+func (r *restoreRun) writeResult(result instances.Result) {
+	for _, q := range result.Bound {
+		fmt.Fprintf(r.progress, "bind %s device %s at %s on %s\n",
 			q.Device.Type, q.Device.UUID, cli.Printable(fleet.AddressOf(q.Handle.Info.String())), cli.Printable(result.Host))
 	}
 	for _, released := range result.Released {
-		fmt.Fprintf(r.Stdout, "release ARQ %s on %s\n", released.Before.UUID, cli.Printable(released.Before.Hostname))
+		fmt.Fprintf(r.progress, "release ARQ %s on %s\n", released.Before.UUID, cli.Printable(released.Before.Hostname))
 	}
 	if result.AllocationRepaired {
-		fmt.Fprintln(r.Stdout, "repair the allocation in Placement")
+		fmt.Fprintln(r.progress, "repair the allocation in Placement")
 	}
 	for _, device := range result.Withheld {
-		fmt.Fprintf(r.Stdout, "withhold device %s, which the server may use\n", device)
+		fmt.Fprintf(r.progress, "withhold device %s, which the server may use\n", device)
 	}
 	for _, device := range result.Disabled {
-		fmt.Fprintf(r.Stdout, "device %s is still disabled; if an earlier run did that and the audit names no other server of the host,"+
+		fmt.Fprintf(r.progress, "device %s is still disabled; if an earlier run did that and the audit names no other server of the host,"+
 			" run: cyborg-manage device enable %[1]s\n", device)
 	}
 	for _, warning := range result.Warnings {
@@ -157,7 +195,7 @@ func (r restoreRun) writeResult(result instances.Result) {
 
 // applyOnHosts creates the mediated devices of restored ARQs and starts the teardown of released ARQs. It
 // returns only creation errors, because the conductor retries failed teardowns.
-func (r restoreRun) applyOnHosts(ctx context.Context, result instances.Result) error {
+func (r *restoreRun) applyOnHosts(ctx context.Context, result instances.Result) error {
 	mediated := slices.DeleteFunc(slices.Clone(result.Bound), func(q arq.Request) bool { return !q.Handle.HasAgentMdev() })
 	plane, err := r.connect()
 	if err != nil && len(mediated) > 0 {

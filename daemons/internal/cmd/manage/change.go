@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,10 +14,14 @@ import (
 
 // changeFlags returns the flags of every command that changes something, followed by a command's own.
 func changeFlags(own ...config.Option) []config.Option {
-	return slices.Concat(cli.OutputFlags(), []config.Option{
+	return slices.Concat(cli.OutputFlags(), reasonAndDryRunFlags(), own)
+}
+
+func reasonAndDryRunFlags() []config.Option {
+	return []config.Option{
 		cli.StringFlag("reason TEXT", "note for the audit log"),
 		cli.BoolFlag("dry-run", "run the checks and change nothing"),
-	}, own)
+	}
 }
 
 // change is embedded in the result of every command that changes something.
@@ -28,7 +33,12 @@ type change struct {
 }
 
 // changeResult is a struct that embeds [change].
-type changeResult interface{ describeUnchanged() string }
+type changeResult interface {
+	describeUnchanged() string
+	isNeeded() bool
+}
+
+func (c change) isNeeded() bool { return c.Needed }
 
 // describeUnchanged returns "" after a change.
 func (c change) describeUnchanged() string {
@@ -70,6 +80,35 @@ func (s *session) appendReason(detail string) string {
 		return detail + reason
 	}
 	return detail + ": " + reason
+}
+
+// requireReason refuses a risky command without --reason.
+func (s *session) requireReason(risk string) error {
+	if strings.TrimSpace(s.String("reason")) == "" {
+		return cli.Usagef("--reason is required, because %s", risk)
+	}
+	return nil
+}
+
+// auditChange records a change that has been made, even if the command was interrupted since. It does nothing in a dry
+// run or without the extension tables.
+func (s *session) auditChange(ctx context.Context, action, subject, detail string) error {
+	if s.isDryRun() {
+		return nil
+	}
+	err := s.store.AppendAudit(context.WithoutCancel(ctx), s.newAuditEntry(action, subject, s.appendReason(detail)))
+	if store.IgnoreNoExtensions(err) != nil {
+		return fmt.Errorf("made the change, but cannot write the audit log: %w", err)
+	}
+	return nil
+}
+
+// writePartialChange is like writeChange, and returns the failure. It prints nothing if that came before any change.
+func (s *session) writePartialChange(failure error, result changeResult, lines ...string) error {
+	if failure != nil && !result.isNeeded() {
+		return failure
+	}
+	return errors.Join(failure, s.writeChange(result, lines...))
 }
 
 // writeChange prints the result as JSON. In other formats it prints the lines, and says so if nothing has changed.

@@ -28,13 +28,18 @@ type Tool struct {
 }
 
 const programHelp = "Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
-	"ARQ, INSTANCE, DEVICE and HANDLE are UUIDs. Erase records, drains and most audited commands need the extension tables,\n" +
+	"ARQ, INSTANCE and HANDLE are UUIDs. Erase records, drains and most audited commands need the extension tables,\n" +
 	"which cyborg-dbsync upgrade creates. Exits with code 0 on success, 1 on failure and 2 on a usage error."
 
 // Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.
 func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 	v.Program = Program
-	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Long: programHelp, Commands: []cli.Command{
+	return v.Execute(ctx, t.RootCommand())
+}
+
+// RootCommand returns the tree of all commands.
+func (t Tool) RootCommand() cli.Command {
+	return cli.Command{Short: "Inspect and repair a Cyborg deployment", Long: programHelp, Commands: []cli.Command{
 		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{
 			t.arqListCommand(),
 			t.arqReleaseCommand(),
@@ -45,10 +50,12 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		t.auditLogCommand(),
 		t.capacityCommand(),
 		t.dashboardCommand(),
-		{Use: "device", Short: "Inspect, disable and enable devices", Commands: []cli.Command{
+		{Use: "device", Short: "Inspect and repair cards, sets and drives", Commands: []cli.Command{
 			t.deviceListCommand(),
 			t.deviceDisableCommand(),
 			t.deviceEnableCommand(),
+			t.deviceCleanCommand(),
+			t.deviceMarkCleanCommand(),
 			t.deviceAcknowledgeCommand(),
 			t.deviceIdentifyCommand(),
 		}},
@@ -61,7 +68,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.hostHandOverCommand(),
 			t.hostForgetCommand(),
 		}},
-		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{
+		{Use: "nvme", Short: "Inspect NVMe drives and their erase records", Commands: []cli.Command{
 			t.nvmeListCommand(),
 			t.nvmeRecordsCommand(),
 			t.nvmeCertificateCommand(),
@@ -82,5 +89,5 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.providerPruneCommand(),
 			t.providerSyncCommand(),
 		}},
-	}})
+	}}
 }

@@ -17,9 +17,16 @@ func (t Tool) deviceIdentifyCommand() cli.Command {
 		Long: "Use it if host show lists unidentified devices, and name all of them. STORED is the listed address. CURRENT is the address that the " +
 			"device has now, or the word absent. A wrong answer gives a server another's device. The host's next report applies the command. It is audited.",
 		Example: Program + " device identify compute-1 0000:1b:00.0=0000:1c:00.0 0000:1c:00.0=absent", MinArgs: 2, MaxArgs: math.MaxInt,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for the audit log")),
+		Flags: changeFlags(),
 		Run:   t.withStore((*session).identifyDevices),
 	}
+}
+
+// identification is the output of "device identify".
+type identification struct {
+	Host       string                                 `json:"host"`
+	Identified map[hardware.Address]*hardware.Address `json:"identified"`
+	change
 }
 
 func (s *session) identifyDevices(ctx context.Context) error {
@@ -28,20 +35,18 @@ func (s *session) identifyDevices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	detail := strings.TrimSuffix(strings.Join(pairs, " ")+": "+s.String("reason"), ": ")
-	err = s.store.IdentifyFunctions(ctx, host, found, s.newAuditEntry("device identify", host, detail))
+	entry := s.newAuditEntry("device identify", host, s.appendReason(strings.Join(pairs, " ")))
+	isChange, err := s.store.IdentifyFunctions(s.withDryRun(ctx), host, found, entry)
 	if errors.Is(err, hardware.ErrNotIdentifiable) {
 		return fmt.Errorf("%w; see %s host show %s", err, Program, cli.Printable(host))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot identify the devices of host %q: %w", host, err)
 	}
-	if s.Format() == "json" {
-		return cli.WriteJSON(s.Stdout, map[string]any{"host": host, "identified": found})
-	}
-	_, err = fmt.Fprintf(s.Stdout, "identified %d device(s); the next report of host %s moves them, unless its bus changes first; check with %s host show %s\n",
-		len(found), cli.Printable(host), Program, cli.Printable(host))
-	return err
+	done := fmt.Sprintf("identified %d device(s); the next report of host %s moves them, unless its bus changes first; check with %s host show %[2]s",
+		len(found), host, Program)
+	result := identification{Host: host, Identified: found, change: s.newChange(isChange)}
+	return s.writeChange(result, s.chooseTense(done, fmt.Sprintf("would identify %d device(s)", len(found))))
 }
 
 // parseIdentifications returns the current address, or nil, by stored address.

@@ -21,7 +21,7 @@ func (t Tool) deviceListCommand() cli.Command {
 		Use: "list", Short: "List the devices with their state and holders", Example: Program + " device list --type GPU --unschedulable",
 		Flags: slices.Concat(cli.OutputFlags("table", "wide", "json"), hardwareFlags(), []config.Option{
 			state,
-			cli.StringFlag("address", "only devices with a PCI function whose address contains this text"),
+			cli.StringFlag("address", "only devices with a PCI function or card whose address contains this text"),
 			cli.StringFlag("instance", "only devices held by the instance with this UUID"),
 			cli.StringFlag("project", "only devices held by the project with this ID"),
 			cli.BoolFlag("unschedulable", "only devices with units that are neither free nor used"),

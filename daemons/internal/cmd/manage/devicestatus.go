@@ -1,14 +1,14 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
-	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -19,28 +19,30 @@ const addressRule = "The address of a card that is not itself a device selects a
 
 func (t Tool) deviceDisableCommand() cli.Command {
 	return cli.Command{
-		Use: "disable" + deviceArguments, Short: "Take a device out of scheduling", Long: "A running guest keeps the device. " + addressRule,
+		Use: "disable" + deviceArguments, Short: "Take a device out of scheduling",
+		Long:    "A running guest keeps the device. The views show the reason and, for a set, the member that was named. " + addressRule,
 		Example: Program + " device disable compute-1 0000:3b:00.0 --reason 'ticket 4711'", MinArgs: 1, MaxArgs: 2,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for other operators, shown by device list and host show")),
+		Flags: changeFlags(),
 		Run:   t.withStore(func(s *session, ctx context.Context) error { return s.setDeviceStatus(ctx, store.ActionDisable) }),
 	}
 }
 
 func (t Tool) deviceEnableCommand() cli.Command {
 	return cli.Command{
-		Use: "enable" + deviceArguments, Short: "Put a disabled device back into scheduling", Long: addressRule,
+		Use: "enable" + deviceArguments, Short: "Put a disabled device back into scheduling",
+		Long:    "A set returns when all of its disabled members are enabled; its UUID enables all. " + addressRule,
 		Example: Program + " device enable " + exampleUUID, MinArgs: 1, MaxArgs: 2,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for the audit log")),
+		Flags: changeFlags(),
 		Run:   t.withStore(func(s *session, ctx context.Context) error { return s.setDeviceStatus(ctx, store.ActionEnable) }),
 	}
 }
 
 func (t Tool) deviceAcknowledgeCommand() cli.Command {
 	return cli.Command{
-		Use: "acknowledge HOST ADDRESS", Short: "Accept a card's loss, errors, narrow link or selection at a new address",
+		Use: "acknowledge" + deviceArguments, Short: "Accept a card's loss, errors, narrow link or selection at a new address",
 		Long:    "The command changes no device. Further errors, or another link width, raise a new problem. It is audited.",
-		Example: Program + " device acknowledge compute-1 0000:3b:00.0 --reason 'removed for good'", MinArgs: 2, MaxArgs: 2,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for the audit log")),
+		Example: Program + " device acknowledge compute-1 0000:3b:00.0 --reason 'removed for good'", MinArgs: 1, MaxArgs: 2,
+		Flags: changeFlags(),
 		Run:   t.withStore((*session).acknowledgeCard),
 	}
 }
@@ -52,6 +54,10 @@ type changedDevice struct {
 	Address string `json:"address"`
 	Enabled bool   `json:"enabled"`
 	InUse   bool   `json:"in_use"` // or awaiting cleanup
+	// Member is the address that was named, if the device is a set.
+	Member string `json:"member,omitempty"`
+	Reason string `json:"reason,omitempty"` // why the device is disabled
+	change
 }
 
 func (s *session) setDeviceStatus(ctx context.Context, action string) error {
@@ -59,60 +65,74 @@ func (s *session) setDeviceStatus(ctx context.Context, action string) error {
 	if err != nil {
 		return err
 	}
-	host, devices := named.Host, named.Devices
-	if deployment.Tool(s.cfg).Trial {
-		fmt.Fprintln(s.Stderr, "warning: [placement] is missing, so the host's next report updates Placement")
-	} else if err = s.connectPlacement(ctx); err == nil {
-		err = s.assemble(ctx)
-	}
-	if err != nil {
+	if err := s.assembleUnlessTrial(ctx); err != nil {
 		return err
 	}
 	var rows []changedDevice
 	var claims []reconcile.Claim
 	var storeErr error
-	changed := map[string]bool{}
-	for _, d := range devices {
-		withdrawn, err := s.store.SetDeviceStatusAudited(ctx, s.newAuditEntry(action, d.UUID, s.String("reason")))
+	stored := map[string]bool{}
+	for _, d := range named.Devices {
+		members := named.listMembers(&d)
+		result, err := s.store.SetDeviceStatusAudited(s.withDryRun(ctx), s.newAuditEntry(action, d.UUID, s.String("reason")), members...)
 		if err != nil {
 			storeErr = fmt.Errorf("%s %s: %w", action, d.UUID, err)
 			break
 		}
-		changed[d.UUID] = true
-		claims = append(claims, withdrawn...)
-		rows = append(rows, changedDevice{d.UUID, host, fleet.AddressOf(d.ControlPath.Info), action == store.ActionEnable, d.Held()})
+		stored[d.UUID] = true
+		claims = append(claims, result.Withdrawn...)
+		row := changedDevice{
+			UUID: d.UUID, Host: named.Host, Address: fleet.AddressOf(d.ControlPath.Info), Enabled: result.IsEnabled, InUse: d.Held(),
+			Reason: result.DescribeReasons(&d), change: s.newChange(result.IsChange),
+		}
+		if len(members) > 0 {
+			row.Member = named.Address.String()
+		}
+		rows = append(rows, row)
 	}
-	if s.plane != nil && len(changed) > 0 {
-		isChanged := func(d *reconcile.Device) bool { return changed[d.UUID] }
-		if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: isChanged, Claims: claims}); err != nil {
+	if s.plane != nil && len(stored) > 0 && !s.isDryRun() {
+		isStored := func(d *reconcile.Device) bool { return stored[d.UUID] }
+		if _, err := s.plane.Capacity.SyncHost(ctx, named.Host, capacity.Options{Changed: isStored, Claims: claims}); err != nil {
 			return errors.Join(storeErr, fmt.Errorf("the status is stored, but Placement is out of date until the host's next report: %w", err))
 		}
 	}
 	if storeErr != nil {
 		return storeErr
 	}
-	return cli.WriteList(s.Call, rows, []string{"HOST", "ADDRESS", "DEVICE", "ENABLED", "IN USE"}, func(d changedDevice) []string {
-		return []string{d.Host, d.Address, d.UUID, fmt.Sprint(d.Enabled), fmt.Sprint(d.InUse)}
+	return s.writeChangedDevices(rows)
+}
+
+func (s *session) writeChangedDevices(rows []changedDevice) error {
+	err := cli.WriteList(s.Call, rows, []string{"HOST", "ADDRESS", "DEVICE", "ENABLED", "IN USE", "REASON"}, func(d changedDevice) []string {
+		return []string{d.Host, cmp.Or(d.Member, d.Address), d.UUID, fmt.Sprint(d.Enabled), fmt.Sprint(d.InUse), d.Reason}
 	})
+	if err != nil || s.Format() == "json" {
+		return err
+	}
+	return s.writeChange(s.newChange(slices.ContainsFunc(rows, changedDevice.isNeeded)))
+}
+
+// acknowledgement is the output of "device acknowledge".
+type acknowledgement struct {
+	Host         string           `json:"host"`
+	Address      hardware.Address `json:"address"`
+	Acknowledged bool             `json:"acknowledged"`
+	change
 }
 
 func (s *session) acknowledgeCard(ctx context.Context) error {
-	host := s.Args[0]
-	var address hardware.Address
-	if err := address.UnmarshalText([]byte(s.Args[1])); err != nil {
-		return cli.Usagef("%v", err)
+	host, address, err := s.resolveCard(ctx)
+	if err != nil {
+		return err
 	}
-	detail := strings.TrimSuffix(address.String()+": "+s.String("reason"), ": ")
-	err := s.store.AcknowledgeCard(ctx, host, address, s.newAuditEntry("device acknowledge", host, detail))
+	entry := s.newAuditEntry("device acknowledge", host, s.appendReason(address.String()))
+	err = s.store.AcknowledgeCard(s.withDryRun(ctx), host, address, entry)
 	if errors.Is(err, store.ErrNothingToAcknowledge) {
 		err = fmt.Errorf("%w; see %s host list --problems", err, Program)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot acknowledge %s of host %q: %w", address, host, err)
 	}
-	if s.Format() == "json" {
-		return cli.WriteJSON(s.Stdout, map[string]any{"host": host, "address": address, "acknowledged": true})
-	}
-	_, err = fmt.Fprintf(s.Stdout, "acknowledged %s of host %s\n", address, cli.Printable(host))
-	return err
+	result := acknowledgement{Host: host, Address: address, Acknowledged: !s.isDryRun(), change: s.newChange(true)}
+	return s.writeChange(result, fmt.Sprintf("%s %s of host %s", s.chooseTense("acknowledged", "would acknowledge"), address, host))
 }

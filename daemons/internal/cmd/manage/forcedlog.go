@@ -16,7 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// forcedLogName is the file in [DEFAULT] state_path that logs every use of force-available. Cyborg only appends to it.
+// forcedLogName is the file in [DEFAULT] state_path that logs every "device mark-clean" after a failed cleanup.
+// Cyborg only appends to it.
 const forcedLogName = "nvme-forced-available.jsonl"
 
 func forcedLogPath(cfg *config.Config) string {
@@ -96,7 +97,7 @@ func (a auditTrail) write(r forcedRecord) (err error) {
 	if err := errors.Join(f.Sync(), syncParentDir(a.file)); err != nil {
 		return err
 	}
-	a.log.Warn("operator ran force-available on an NVMe drive", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
+	a.log.Warn("operator marked a device clean", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
 		"sudo_user", r.SudoUser, "device", r.Device, "host", r.Host, "address", r.Address, "serial", r.Serial, "record", a.file)
 	return nil
 }

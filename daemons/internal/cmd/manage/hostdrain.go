@@ -15,9 +15,9 @@ const drainWarning = "older conductors and APIs, including Python Cyborg's, igno
 func (t Tool) hostDrainCommand() cli.Command {
 	return cli.Command{
 		Use: "drain HOST", Short: "Take a host's devices out of scheduling, including devices added later",
-		Long:    "Running guests keep their devices. The command is audited and safe to repeat. Note that " + drainWarning + ".",
+		Long:    "Running guests keep their devices, and host show gives the reason. The command is audited and safe to repeat. Note that " + drainWarning + ".",
 		Example: Program + " host drain compute-1 --reason firmware", MinArgs: 1, MaxArgs: 1,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for other operators, shown by host show")),
+		Flags: changeFlags(),
 		Run:   t.withPlacement((*session).requireKnownHost, (*session).drainHost),
 	}
 }
@@ -26,22 +26,31 @@ func (t Tool) hostResumeCommand() cli.Command {
 	return cli.Command{
 		Use: "resume HOST", Short: "Put a drained host back into scheduling",
 		Long:    "Devices that were disabled singly stay disabled. Units that were reserved by hand in Placement become schedulable.",
-		Example: Program + " host resume compute-1", MinArgs: 1, MaxArgs: 1, Flags: cli.OutputFlags(),
+		Example: Program + " host resume compute-1", MinArgs: 1, MaxArgs: 1, Flags: changeFlags(),
 		Run: t.withPlacement((*session).requireKnownHost, (*session).resumeHost),
 	}
 }
 
 func (s *session) drainHost(ctx context.Context) error {
 	host, reason := s.Args[0], s.String("reason")
-	if err := s.store.DrainHost(ctx, host, reason); err != nil {
+	before, err := s.store.HostState(ctx, host)
+	if err == nil {
+		err = s.store.DrainHost(s.withDryRun(ctx), host, reason)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot drain host %q: %w", host, err)
 	}
 	fmt.Fprintln(s.Stderr, "warning:", drainWarning)
-	auditErr := s.store.AppendAudit(ctx, s.newAuditEntry("host drain", host, reason))
+	hasNewReason := reason != "" && reason != before.DrainReason
+	status := drainStatus{Host: host, Drained: true, change: s.newChange(!before.IsDrained() || hasNewReason)}
+	if s.isDryRun() {
+		return s.writeDrainStatus(ctx, status)
+	}
+	auditErr := s.auditChange(ctx, "host drain", host, "")
 	if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: capacity.Suspended}); err != nil {
 		return fmt.Errorf("the drain is stored, but devices may be schedulable until a conductor reaches Placement; repeat the command to be sure: %w", err)
 	}
-	return errors.Join(auditErr, s.writeDrainStatus(ctx, drainStatus{Host: host, Drained: true}))
+	return errors.Join(auditErr, s.writeDrainStatus(ctx, status))
 }
 
 func (s *session) resumeHost(ctx context.Context) error {
@@ -49,6 +58,8 @@ func (s *session) resumeHost(ctx context.Context) error {
 	state, err := s.store.HostState(ctx, host)
 	switch {
 	case err != nil:
+	case s.isDryRun():
+		err = s.cloud.Placement.Ping(ctx)
 	case state.IsDrained():
 		err = s.endDrain(ctx, host)
 	default:
@@ -60,7 +71,7 @@ func (s *session) resumeHost(ctx context.Context) error {
 	if state.Suspended {
 		fmt.Fprintln(s.Stderr, "warning: the host is stale; devices that need the agent stay unschedulable until it reports")
 	}
-	return s.writeDrainStatus(ctx, drainStatus{Host: host})
+	return s.writeDrainStatus(ctx, drainStatus{Host: host, change: s.newChange(state.IsDrained())})
 }
 
 func (s *session) endDrain(ctx context.Context, host string) error {
@@ -71,7 +82,7 @@ func (s *session) endDrain(ctx context.Context, host string) error {
 	if err != nil {
 		return err
 	}
-	auditErr := s.store.AppendAudit(ctx, s.newAuditEntry("host resume", host, ""))
+	auditErr := s.auditChange(ctx, "host resume", host, "")
 	if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: capacity.AllDevices, Claims: withdrawn}); err != nil {
 		return fmt.Errorf("the drain has ended, but some devices stay unschedulable until a conductor reaches Placement or the command is repeated: %w", err)
 	}
@@ -100,6 +111,7 @@ type drainStatus struct {
 	Devices  int    `json:"devices"`
 	InUse    int    `json:"in_use"`
 	Disabled int    `json:"disabled"`
+	change
 }
 
 func (s *session) writeDrainStatus(ctx context.Context, status drainStatus) error {
@@ -116,14 +128,10 @@ func (s *session) writeDrainStatus(ctx context.Context, status drainStatus) erro
 			status.Disabled++
 		}
 	}
-	if s.Format() == "json" {
-		return cli.WriteJSON(s.Stdout, status)
-	}
 	state := "in service"
 	if status.Drained {
 		state = "drained"
 	}
-	_, err = fmt.Fprintf(s.Stdout, "host %s is %s; devices: %d, in use or awaiting cleanup: %d, disabled: %d\n",
-		cli.Printable(status.Host), state, status.Devices, status.InUse, status.Disabled)
-	return err
+	return s.writeChange(status, fmt.Sprintf("host %s %s %s; devices: %d, in use or awaiting cleanup: %d, disabled: %d",
+		status.Host, s.chooseTense("is", "would be"), state, status.Devices, status.InUse, status.Disabled))
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -23,7 +22,7 @@ func (t Tool) hostForgetCommand() cli.Command {
 		Use: "forget HOST", Short: "Remove the devices and resource providers of a decommissioned host",
 		Long:    "Stop the host's agent first. Nothing is removed while a device is allocated. The command is audited.",
 		Example: Program + " host forget compute-1", MinArgs: 1, MaxArgs: 1,
-		Flags: []config.Option{cli.BoolFlag("orphans", orphansHelp)},
+		Flags: changeFlags(cli.BoolFlag("orphans", orphansHelp)),
 		Run:   t.withPlacement((*session).requireKnownHost, (*session).forgetHost),
 	}
 }
@@ -69,29 +68,65 @@ func (s *session) forgetHost(ctx context.Context) error {
 			return fmt.Errorf("cannot forget host %s while its agent runs; stop the agent first: %w", host, err)
 		}
 	}
-	removed, err := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity, Providers: s.cloud.Placement}.Forget(ctx, host, s.Bool("orphans"))
-	for _, device := range removed.Devices {
-		fmt.Fprintln(s.Stdout, "removed device", cli.Printable(device))
-	}
-	for _, name := range removed.Providers {
-		fmt.Fprintln(s.Stdout, "removed provider", cli.Printable(name))
-	}
-	summary := fmt.Sprintf("removed %d devices and %d orphaned providers", len(removed.Devices), len(removed.Providers))
-	if err == nil || len(removed.Devices)+len(removed.Providers) > 0 {
-		entry := s.newAuditEntry("host forget", host, strings.Join(slices.Concat([]string{summary}, removed.Devices, removed.Providers), "; "))
-		if unwritten := store.IgnoreNoExtensions(s.store.AppendAudit(context.WithoutCancel(ctx), entry)); unwritten != nil {
-			err = errors.Join(err, fmt.Errorf("%s, but cannot write the audit log: %w", summary, unwritten))
-		}
-	}
-	if err != nil {
+	state, err := s.store.HostState(ctx, host)
+	if store.IgnoreNoExtensions(err) != nil {
 		return err
 	}
-	fmt.Fprintln(s.Stdout, summary, "of", host)
-	if !removeQueue {
-		return nil
+	removed, err := s.removeHost(ctx, host)
+	removesState := err == nil && state.Host != "" && !s.Bool("orphans")
+	result := s.newRemoval(host, removed, removesState)
+	lines := s.describeRemoval(result)
+	summary := fmt.Sprintf("%s %d devices and %d orphaned providers", s.chooseTense("removed", "would remove"), len(removed.Devices), len(removed.Providers))
+	if err == nil || result.Needed {
+		detail := strings.Join(slices.Concat([]string{summary}, removed.Devices, removed.Providers), "; ")
+		err = errors.Join(err, s.auditChange(ctx, "host forget", host, detail))
+	}
+	err = s.writePartialChange(err, result, append(lines, summary+" of "+host)...)
+	if err != nil || !removeQueue || s.isDryRun() {
+		return err
 	}
 	if err := messaging.DeleteAgentQueue(ctx, s.cfg, host); err != nil {
 		return fmt.Errorf("removed the devices and providers, but cannot delete the agent's queue: %w", err)
 	}
 	return nil
+}
+
+func (s *session) removeHost(ctx context.Context, host string) (conductor.Forgotten, error) {
+	forgetter := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity, Providers: s.cloud.Placement}
+	if !s.isDryRun() {
+		return forgetter.Forget(ctx, host, s.Bool("orphans"))
+	}
+	removed, err := forgetter.Preview(ctx, host, s.Bool("orphans"))
+	if err != nil || s.Bool("orphans") {
+		return removed, err
+	}
+	halfMade, err := s.store.RemoveHalfMade(store.WithDryRun(ctx), host)
+	removed.Devices = append(removed.Devices, halfMade...)
+	return removed, err
+}
+
+// removal is the output of "host forget" and "provider prune".
+type removal struct {
+	Host      string   `json:"host"`
+	Devices   []string `json:"devices"`
+	Providers []string `json:"providers"`
+	change
+}
+
+func (s *session) newRemoval(host string, removed conductor.Forgotten, removesState bool) removal {
+	isNeeded := removesState || len(removed.Devices) > 0 || len(removed.Providers) > 0
+	return removal{
+		Host: host, Devices: append([]string{}, removed.Devices...), Providers: append([]string{}, removed.Providers...), change: s.newChange(isNeeded),
+	}
+}
+
+func (s *session) describeRemoval(r removal) (lines []string) {
+	verb := s.chooseTense("removed", "would remove")
+	for _, device := range r.Devices {
+		lines = append(lines, verb+" device "+device)
+	}
+	for _, provider := range r.Providers {
+		lines = append(lines, verb+" provider "+provider)
+	}
+	return lines
 }

@@ -21,12 +21,8 @@ func (t Tool) hostHandOverCommand() cli.Command {
 		Long: "Use it if host show lists machine_refused or name_disputed. MACHINE is the listed boot ID or DMI UUID. Name the machine that runs the " +
 			"host's servers: a wrong answer gives a server another's device. The machine's next report applies the command. It is audited and safe to repeat.",
 		Example: Program + " host hand-over compute-1 " + exampleUUID + " --reason mainboard", MinArgs: 2, MaxArgs: 2,
-		Flags: append(cli.OutputFlags(),
-			cli.StringFlag("reason TEXT", "note for the audit log"),
-			cli.BoolFlag("dry-run", "run the checks and change nothing"),
-			cli.BoolFlag("force", "take the name from a machine that has reported in the last two periods"),
-		),
-		Run: t.withStore((*session).handOverHost),
+		Flags: changeFlags(cli.BoolFlag("force", "take the name from a machine that has reported in the last two periods")),
+		Run:   t.withStore((*session).handOverHost),
 	}
 }
 
@@ -35,16 +31,13 @@ type handOverStatus struct {
 	Host string           `json:"host"`
 	From hardware.Machine `json:"from"`
 	To   hardware.Machine `json:"to"`
-	// Needed is false if the machine held the name already. Changed is also false in a dry run.
-	Needed  bool `json:"needed"`
-	Changed bool `json:"changed"`
-	DryRun  bool `json:"dry_run"`
+	change
 }
 
 func (s *session) handOverHost(ctx context.Context) error {
 	host := s.Args[0]
 	order := store.HandOver{
-		Host: host, Machine: s.Args[1], DryRun: s.Bool("dry-run"), Audit: s.newAuditEntry("host hand-over", host, s.String("reason")),
+		Host: host, Machine: s.Args[1], DryRun: s.isDryRun(), Audit: s.newAuditEntry("host hand-over", host, s.String("reason")),
 	}
 	if !s.Bool("force") {
 		order.Silence = handOverPeriods * cmp.Or(s.cfg.Seconds("conductor", "agent_report_period"), time.Minute)
@@ -57,20 +50,14 @@ func (s *session) handOverHost(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot hand over host %q: %w; see %s host show %s", host, err, Program, cli.Printable(host))
 	}
-	status := handOverStatus{
-		Host: host, From: result.From, To: result.To, Needed: result.IsNeeded, Changed: result.IsNeeded && !order.DryRun, DryRun: order.DryRun,
-	}
-	if s.Format() == "json" {
-		return cli.WriteJSON(s.Stdout, status)
-	}
-	_, err = fmt.Fprintln(s.Stdout, cli.Printable(status.describe()))
-	return err
+	status := handOverStatus{Host: host, From: result.From, To: result.To, change: s.newChange(result.IsNeeded)}
+	return s.writeChange(status, status.describe())
 }
 
 func (h handOverStatus) describe() string {
 	switch {
 	case !h.Needed:
-		return fmt.Sprintf("nothing changed: host %s already belongs to %s", h.Host, h.To)
+		return fmt.Sprintf("host %s already belongs to %s", h.Host, h.To)
 	case h.DryRun:
 		return fmt.Sprintf("would hand host %s over to %s", h.Host, h.To)
 	}

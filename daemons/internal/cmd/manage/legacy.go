@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 )
@@ -10,6 +11,11 @@ import (
 func (t Tool) ConductorCommands() []cli.Command {
 	alias := func(c cli.Command, use, example, current string) cli.Command {
 		c.Use, c.Example, c.Short, c.Flags = use, "cyborg-conductor "+example, c.Short+" (now "+Program+" "+current+")", nil
+		return c
+	}
+	changingAlias := func(c cli.Command, use, example, current string) cli.Command {
+		c = alias(c, use, example, current)
+		c.Flags = reasonAndDryRunFlags()
 		return c
 	}
 	plan := alias(t.hostPlanCommand(), "plan --hostname HOST", "plan --hostname compute-1", "host plan")
@@ -21,24 +27,25 @@ func (t Tool) ConductorCommands() []cli.Command {
 		}
 		return runPlan(ctx, call)
 	}
-	forget := alias(t.hostForgetCommand(), "forget-host HOST", "forget-host compute-1", "host forget")
+	forget := changingAlias(t.hostForgetCommand(), "forget-host HOST", "forget-host compute-1", "host forget")
 	forget.Run = t.withPlacement((*session).forgetHost) // succeeds for an unknown host
 	nvme := alias(t.nvmeListCommand(), "nvme", "nvme --json", "nvme list")
 	nvme.Commands = []cli.Command{
-		alias(t.nvmeRetryCommand(), "retry DEVICE", "nvme retry "+exampleUUID, "nvme retry"),
-		alias(t.nvmeForceCommand(), "force-available DEVICE --force", "nvme force-available "+exampleUUID+" --force", "nvme force-available"),
+		changingAlias(t.nvmeRetryCommand(), "retry DEVICE", "nvme retry "+exampleUUID, "device clean"),
+		changingAlias(t.nvmeForceCommand(), "force-available DEVICE --force", "nvme force-available "+exampleUUID+" --force", "device mark-clean"),
 	}
 	commands := []cli.Command{
 		plan, forget, nvme,
 		alias(t.operationListCommand(), "steps", "steps --json", "operation list"),
-		alias(t.operationReleaseCommand(), "release-step HANDLE", "release-step "+exampleUUID, "operation release"),
+		changingAlias(t.operationReleaseCommand(), "release-step HANDLE", "release-step "+exampleUUID, "operation release"),
 	}
-	for i := range commands { // in released versions, every command accepted all of these flags
-		commands[i].Flags = append(cli.OutputFlags(),
-			cli.StringFlag("hostname", "plan: name of the host"),
-			cli.StringFlag("report", "plan: "+reportHelp),
-			cli.BoolFlag("orphans", "forget-host: "+orphansHelp),
-			cli.BoolFlag("force", "release-step, nvme force-available: override the safety check"))
+	shared := append(cli.OutputFlags(), // in released versions, every command accepted all of these flags
+		cli.StringFlag("hostname", "plan: name of the host"),
+		cli.StringFlag("report", "plan: "+reportHelp),
+		cli.BoolFlag("orphans", "forget-host: "+orphansHelp),
+		cli.BoolFlag("force", "override the safety check of a command that has one"))
+	for i := range commands {
+		commands[i].Flags = slices.Concat(shared, commands[i].Flags)
 	}
 	return commands
 }

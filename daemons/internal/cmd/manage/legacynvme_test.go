@@ -160,7 +160,7 @@ func TestForceAvailable(t *testing.T) {
 			w.Fatal(err)
 		}
 		code, out, stderr := w.run("nvme", "force-available", id, "--force")
-		if code != 0 || !strings.Contains(out, "unverified") || !strings.Contains(out, trail) || !strings.Contains(stderr, "operator ran force-available") {
+		if code != 0 || !strings.Contains(out, "unverified") || !strings.Contains(out, trail) || !strings.Contains(stderr, "operator marked a device clean") {
 			w.Errorf("%d\n%s%s", code, out, stderr)
 		}
 		if state, inUse := w.state(id); state != reconcile.StateAvailable || inUse {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -26,7 +25,7 @@ func (t Tool) operationReleaseCommand() cli.Command {
 	return cli.Command{
 		Use: "release HANDLE", Short: "Release an attach handle held by a host operation whose outcome is unknown",
 		Long: forceReleaseWarning + ".", Example: Program + " operation release " + exampleUUID, MinArgs: 1, MaxArgs: 1,
-		Flags: []config.Option{cli.BoolFlag("force", "release the handle even if the operation is running")},
+		Flags: changeFlags(cli.BoolFlag("force", "release the handle even if the operation is running")),
 		Run:   t.withStore((*session).releaseOperation),
 	}
 }
@@ -59,9 +58,16 @@ func (s *session) listOperations(ctx context.Context) error {
 	})
 }
 
+// releasedOperation is the output of "operation release".
+type releasedOperation struct {
+	Handle string   `json:"handle"`
+	Kind   arq.Step `json:"kind"`
+	change
+}
+
 func (s *session) releaseOperation(ctx context.Context) error {
 	handle := s.Args[0]
-	kind, err := s.store.ReleaseStep(ctx, handle, s.Bool("force"))
+	kind, err := s.store.ReleaseStep(s.withDryRun(ctx), handle, s.Bool("force"))
 	if _, running := errors.AsType[*store.StepRunningError](err); running {
 		return fmt.Errorf("%w: wait for it; %s", err, forceReleaseWarning)
 	}
@@ -71,9 +77,14 @@ func (s *session) releaseOperation(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "released attach handle %s from its %s operation\n", cli.Printable(handle), cli.Printable(string(kind)))
+	lines := []string{fmt.Sprintf("%s attach handle %s from its %s operation", s.chooseTense("released", "would release"), handle, kind)}
 	if kind == arq.StepClean {
-		fmt.Fprintln(s.Stdout, "the drive stays reserved until it is erased; the agent resumes or restarts the erase")
+		lines = append(lines, "the drive stays reserved until it is erased; the agent resumes or restarts the erase")
 	}
-	return nil
+	detail := string(kind) + " operation"
+	if s.Bool("force") {
+		detail += ", forced"
+	}
+	err = s.auditChange(ctx, "operation release", handle, detail)
+	return s.writePartialChange(err, releasedOperation{Handle: handle, Kind: kind, change: s.newChange(true)}, lines...)
 }

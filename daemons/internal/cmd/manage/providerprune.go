@@ -2,11 +2,11 @@ package manage
 
 import (
 	"context"
-	"fmt"
+	"errors"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
 const refreshAdvice = "nova-compute caches resource providers: restart it on this host right after the removal. " +
@@ -17,24 +17,18 @@ func (t Tool) providerPruneCommand() cli.Command {
 		Use: "prune HOST", Short: "Delete the empty resource providers that removed devices left on a host",
 		Long:    "Run it before handing a device to Nova's own PCI passthrough. " + refreshAdvice,
 		Example: Program + " provider prune --dry-run compute-1", MinArgs: 1, MaxArgs: 1,
-		Flags: []config.Option{cli.BoolFlag("dry-run", "list the providers and change nothing")},
+		Flags: changeFlags(),
 		Run:   t.withPlacement((*session).pruneProviders),
 	}
 }
 
 func (s *session) pruneProviders(ctx context.Context) error {
-	verb := "removed"
-	if s.Bool("dry-run") {
-		verb = "would remove"
+	host := s.Args[0]
+	names, err := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity}.PruneProviders(ctx, host, s.isDryRun())
+	result := s.newRemoval(host, conductor.Forgotten{Providers: names}, false)
+	if !result.Needed {
+		return s.writePartialChange(err, result, "host "+host+" has no empty providers")
 	}
-	names, err := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity}.PruneProviders(ctx, s.Args[0], s.Bool("dry-run"))
-	for _, name := range names {
-		fmt.Fprintln(s.Stdout, verb, "provider", cli.Printable(name))
-	}
-	if len(names) > 0 {
-		fmt.Fprintln(s.Stdout, refreshAdvice)
-	} else if err == nil {
-		fmt.Fprintf(s.Stdout, "host %s has no empty providers\n", cli.Printable(s.Args[0]))
-	}
-	return err
+	err = errors.Join(err, s.auditChange(ctx, "provider prune", host, strings.Join(names, ", ")))
+	return s.writePartialChange(err, result, append(s.describeRemoval(result), refreshAdvice)...)
 }

@@ -17,8 +17,16 @@ func (t Tool) providerSyncCommand() cli.Command {
 		Long: "Creates the provider if it is missing, adds missing traits and replaces the inventory. " +
 			"Units that were reserved by hand become schedulable. The command is audited and safe to repeat.",
 		Example: Program + " provider sync compute-1_0000:3b:00.0", MinArgs: 1, MaxArgs: 1,
-		Run: t.withPlacement((*session).syncProvider),
+		Flags: changeFlags(), Run: t.withPlacement((*session).syncProvider),
 	}
+}
+
+// syncedProvider is the output of "provider sync".
+type syncedProvider struct {
+	Host        string   `json:"host"`
+	Provider    string   `json:"provider"`
+	Differences []string `json:"differences"` // before the command
+	change
 }
 
 func (s *session) syncProvider(ctx context.Context) error {
@@ -27,18 +35,28 @@ func (s *session) syncProvider(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.store.AppendAudit(ctx, s.newAuditEntry("provider sync", d.UUID, name)); store.IgnoreNoExtensions(err) != nil {
-		return err
-	}
 	traits := p.Traits()
 	if p.BitstreamID != nil { // the stored function may predate the programming
 		traits = audit.RequiredTraits(p)
 	}
+	before, err := s.plane.Capacity.CompareProvider(ctx, host, name, traits)
+	if err != nil {
+		return fmt.Errorf("cannot rewrite provider %q: %w", name, err)
+	}
+	result := syncedProvider{Host: host, Provider: name, Differences: append([]string{}, before...), change: s.newChange(len(before) > 0)}
+	if s.isDryRun() {
+		return s.writeChange(result, append(before, "would rewrite provider "+name)...)
+	}
+	if err := s.store.AppendAudit(ctx, s.newAuditEntry("provider sync", d.UUID, s.appendReason(name))); store.IgnoreNoExtensions(err) != nil {
+		return err
+	}
 	if err := s.plane.Capacity.RewriteProvider(ctx, host, name, traits); err != nil {
 		return fmt.Errorf("cannot rewrite provider %q: %w", name, err)
 	}
-	fmt.Fprintln(s.Stdout, "rewrote provider", cli.Printable(name))
-	return nil
+	if after, err := s.plane.Capacity.CompareProvider(ctx, host, name, traits); err == nil { // withheld units remain a difference
+		result.change = s.newChange(!slices.Equal(before, after))
+	}
+	return s.writeChange(result, "rewrote provider "+name)
 }
 
 func (s *session) findDeployable(ctx context.Context, name string) (host string, _ *reconcile.Device, _ *reconcile.Deployable, err error) {

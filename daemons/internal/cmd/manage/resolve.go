@@ -107,3 +107,67 @@ func (n selection) requireOne() error {
 	return fmt.Errorf("%s selects %d devices, but the command acts on exactly one; take its UUID from %s device list -o wide --host %s --address %[1]s",
 		n.Address, len(n.Devices), Program, n.Host)
 }
+
+// coversFunction reports whether the argument names a function of a selected device. A UUID names all of them.
+func (n selection) coversFunction(function hardware.Address) bool {
+	return n.Address == nil || *n.Address == function || *n.Address == n.Record.CardOf(function)
+}
+
+// listMembers returns the members of a set that an address names. It returns nil for a UUID or another device.
+func (n selection) listMembers(d *reconcile.Device) (members []reconcile.Handle) {
+	if n.Address == nil || !d.IsSet() {
+		return nil
+	}
+	for _, p := range d.Deployables {
+		for _, handle := range p.Handles {
+			if function, ok := hardware.ParseAddress(handle.Info); ok && n.coversFunction(function) {
+				members = append(members, handle)
+			}
+		}
+	}
+	return members
+}
+
+// resolveCard resolves the command's arguments to a card or port, which need not have a device.
+func (s *session) resolveCard(ctx context.Context) (host string, card hardware.Address, err error) {
+	named, err := s.resolveDevices(ctx)
+	if _, hasNoDevice := errors.AsType[*noDeviceError](err); err != nil && !hasNoDevice {
+		return "", card, err
+	}
+	if named.Address != nil {
+		return named.Host, *named.Address, nil
+	}
+	functions := hardware.ListOwnFunctions(&named.Devices[0])
+	if len(functions) != 1 {
+		return "", card, fmt.Errorf("device %s is not one card; name the card by its host and PCI address", named.Devices[0].UUID)
+	}
+	return named.Host, named.Record.CardOf(functions[0]), nil
+}
+
+// resolveHandles reads a list of functions whose host is not known yet. It returns PCI addresses in their stored
+// spelling, and replaces the UUID of a device that a server can only hold whole by those of its attach handles.
+func (s *session) resolveHandles(ctx context.Context, words []string) (names []string) {
+	for _, word := range words {
+		var address hardware.Address
+		if address.UnmarshalText([]byte(word)) == nil {
+			names = append(names, address.String())
+		} else if named, err := s.resolve(ctx, word); err == nil {
+			names = append(names, nameWholeDevice(&named.Devices[0])...)
+		} else {
+			names = append(names, word) // the caller refuses it unless it is an attach handle
+		}
+	}
+	return names
+}
+
+func nameWholeDevice(d *reconcile.Device) (handles []string) {
+	for _, p := range d.Deployables {
+		for _, handle := range p.Handles {
+			handles = append(handles, handle.UUID)
+		}
+	}
+	if len(handles) == 1 || d.IsSet() {
+		return handles
+	}
+	return []string{d.UUID}
+}

@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 
@@ -92,6 +93,21 @@ func (s *session) connectPlacement(context.Context) (err error) {
 func (s *session) assemble(context.Context) (err error) {
 	s.plane, err = controlplane.New(controlplane.Dependencies{Config: s.cfg, Store: s.store, OpenStack: s.cloud})
 	return err
+}
+
+// assembleUnlessTrial connects to Placement and assembles the parts. In development mode it warns and leaves them nil.
+func (s *session) assembleUnlessTrial(ctx context.Context) error {
+	if s.plane != nil {
+		return nil
+	}
+	if deployment.Tool(s.cfg).Trial {
+		fmt.Fprintln(s.Stderr, "warning: [placement] is missing, so the host's next report updates Placement")
+		return nil
+	}
+	if err := s.connectPlacement(ctx); err != nil {
+		return err
+	}
+	return s.assemble(ctx)
 }
 
 // connectBus returns all parts. The caller must call disconnect.

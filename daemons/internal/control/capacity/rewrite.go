@@ -3,6 +3,7 @@ package capacity
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -21,6 +22,31 @@ func describeProvider(c *reconcile.Capacity) reconcile.ProviderState {
 // CompareLimits describes what [Writer.RewriteProvider] would change in an inventory, other than its total and reservation.
 func CompareLimits(c *reconcile.Capacity, have placement.Reservation) []string {
 	return have.CompareLimits(describeProvider(c))
+}
+
+// CompareProvider lists the differences between a provider and what [Writer.RewriteProvider] writes. Units that the
+// conductor withholds appear as a difference, although they stay reserved.
+func (w *Writer) CompareProvider(ctx context.Context, host, name string, traits []string) (differences []string, err error) {
+	c, err := w.assessBare(ctx, host, name)
+	isOnlyReserved := errors.Is(err, errNotPublished) && c != nil && c.Blocked
+	if err != nil && !isOnlyReserved {
+		return nil, err
+	}
+	have, err := w.cfg.Placement.Reservation(ctx, c.Provider, c.Deployable.Class())
+	if err != nil {
+		return nil, err
+	}
+	if have.Total != c.Total || have.Reserved != c.Reserved {
+		differences = append(differences, fmt.Sprintf("%d of %d units are reserved instead of %d of %d", have.Reserved, have.Total, c.Reserved, c.Total))
+	}
+	if have.Total == 0 || isOnlyReserved {
+		return differences, nil
+	}
+	missing, err := w.cfg.Placement.MissingTraits(ctx, c.Provider, traits)
+	for _, trait := range missing {
+		differences = append(differences, "the trait "+trait+" is missing")
+	}
+	return append(differences, CompareLimits(c, have)...), err
 }
 
 // RewriteProvider creates a deployable's provider if it is missing, adds the given traits and replaces the inventory.

@@ -223,15 +223,20 @@ func (r *restoration) withholdExposed(ctx context.Context) (err error) {
 }
 
 func (r *restoration) disableDevice(ctx context.Context, d *reconcile.Device) error {
+	isEnabled := d.Status != reconcile.StatusMaintaining
+	r.IsChange = r.IsChange || isEnabled
 	if r.DryRun {
 		return nil
 	}
-	if d.Status != reconcile.StatusMaintaining {
+	if isEnabled {
 		entry := r.Audit
-		entry.ID, entry.Subject, entry.Detail = uuid.NewString(), d.UUID, "disabled, because instance "+r.server.ID+" may use it without an ARQ"
+		entry.ID, entry.Subject = uuid.NewString(), d.UUID
+		entry.Detail = strings.TrimSuffix("disabled, because instance "+r.server.ID+" may use it without an ARQ: "+r.Audit.Detail, ": ")
 		if err := r.Store.AppendAudit(ctx, entry); err != nil {
 			return err
 		}
+	}
+	if isEnabled || d.IsSet() { // a set must stay disabled when its disabled member is enabled
 		if _, err := r.Store.SetDeviceStatus(ctx, d.UUID, reconcile.StatusMaintaining); err != nil {
 			return err
 		}

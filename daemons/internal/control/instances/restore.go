@@ -31,7 +31,7 @@ type Order struct {
 	Instance string
 	// Devices are PCI addresses or handle UUIDs that the operator knows the server to have.
 	Devices []string
-	Audit   store.AuditEntry
+	Audit   store.AuditEntry // its detail is the operator's reason
 	DryRun  bool
 }
 
@@ -41,6 +41,8 @@ type Result struct {
 	Host               string
 	AllocationRepaired bool
 	Warnings           []string
+	// IsChange is false if there was nothing to change.
+	IsChange bool
 	// Withheld lists the devices that are disabled because the restoration failed and the server may be using them.
 	Withheld []string
 	// Disabled lists the host's disabled devices after a rebuild. An earlier failure may have disabled them.
@@ -75,8 +77,9 @@ func (r Restorer) Restore(ctx context.Context, o Order) (Result, error) {
 	if err == nil {
 		return run.Result, nil
 	}
+	run.IsChange = false
 	err = errors.Join(err, run.withholdExposed(ctx))
-	return Result{Warnings: run.Warnings, Withheld: run.Withheld}, err
+	return Result{Warnings: run.Warnings, Withheld: run.Withheld, IsChange: run.IsChange}, err
 }
 
 func (r *restoration) apply(ctx context.Context) (err error) {
@@ -84,6 +87,9 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	r.plan.Audit.Detail = fmt.Sprintf("%d device(s) on host %s", len(r.plan.Devices), r.Host)
 	if len(r.Devices) > 0 {
 		r.plan.Audit.Detail += "; the operator named " + strings.Join(r.Devices, ", ")
+	}
+	if r.Audit.Detail != "" {
+		r.plan.Audit.Detail += ": " + r.Audit.Detail
 	}
 	if r.Restored, err = r.Store.Restore(ctx, r.plan); err != nil {
 		return err
@@ -94,6 +100,8 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	}
 	r.AllocationRepaired, r.Warnings = repair.isChange, append(r.Warnings, repair.warnings...)
 	stale, err := r.findStaleAllocations(ctx, repair)
+	isNewBind := func(a store.BindRecord) bool { return !slices.ContainsFunc(r.plan.Current, a.Describes) }
+	r.IsChange = repair.isChange || len(stale) > 0 || len(r.Released) > 0 || slices.ContainsFunc(r.plan.Devices, isNewBind)
 	if err != nil || r.DryRun {
 		return err
 	}

@@ -11,6 +11,12 @@ import (
 	"testing"
 )
 
+// hiddenCommands lists the released commands that completion and the reference omit.
+var hiddenCommands = []string{
+	"cyborg-conductor nvme force-available", "cyborg-conductor nvme retry",
+	"cyborg-manage nvme allow-erase", "cyborg-manage nvme force-available", "cyborg-manage nvme retry",
+}
+
 // readHelp walks each program's command tree through shell completion, once.
 var readHelp = sync.OnceValues(func() (map[string]string, error) {
 	dir, _ := build() // helpOfCommands has reported a failure
@@ -21,6 +27,9 @@ var readHelp = sync.OnceValues(func() (map[string]string, error) {
 	var queue [][]string
 	for _, binary := range binaries {
 		queue = append(queue, []string{filepath.Base(binary)})
+	}
+	for _, command := range hiddenCommands {
+		queue = append(queue, strings.Fields(command))
 	}
 	all := map[string]string{}
 	for ; len(queue) > 0; queue = queue[1:] {

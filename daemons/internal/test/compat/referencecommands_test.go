@@ -46,7 +46,7 @@ func parseCommands(t *testing.T) (programs [][]commandHelp) {
 		}
 		if !strings.Contains(name, " ") {
 			programs = append(programs, []commandHelp{c})
-		} else if !c.isGroup {
+		} else if !c.isGroup && !slices.Contains(hiddenCommands, name) {
 			programs[len(programs)-1] = append(programs[len(programs)-1], c)
 		}
 	}

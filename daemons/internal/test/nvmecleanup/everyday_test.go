@@ -283,7 +283,7 @@ func TestAdoptRefusesUsedReplacedAndCleanDrives(t *testing.T) {
 		w.want(reconcile.StateError, 1)
 		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
 		w.settle(2 * time.Minute)
-		refused("S2", "cyborg-manage nvme force-available")
+		refused("S2", "cyborg-manage device mark-clean")
 		w.Must(w.Store.ForceAvailable(w.Context(), w.Provider(slotOne).Device().UUID))
 		w.settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)

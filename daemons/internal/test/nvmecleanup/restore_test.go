@@ -113,7 +113,7 @@ func TestRestoreDoesNotHideAnEraseThatNeverStarted(t *testing.T) {
 		w.Drives.Leave(slotOne)
 		restore()
 		pass(2 * time.Minute)
-		w.wantWithheld("nvme retry")
+		w.wantWithheld("device clean")
 		w.runNVMe("retry")
 		w.wantErased()
 	})

@@ -192,15 +192,15 @@ func testDriveRecoveryPage(c cloud) {
 	testutil.Must(c.T, c.cn1.drives.Write(data.address, bytes.Repeat([]byte{0xa5}, 1<<20), 0))
 	drive := c.deviceUUID(data.device())
 	p.values["DEVICE"] = drive
-	p.runThrough("allow-erase")
+	p.runThrough("--discard-data")
 	c.waitForDriveState(drive, "error")
-	p.runThrough("nvme retry")
+	p.runThrough("device clean")
 	// Once an erase has begun, the last server no longer counts as an owner, so its definition delays the retry.
 	c.waitForLog("conductor", "nvme erase delayed", s.id, "then remove the guest")
 	c.cn1.destroyGuest(s.id)
 	c.waitForDriveState(drive, "error")
 	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = false }))
-	p.runThrough("force-available")
+	p.runThrough("mark-clean")
 	c.waitForDriveState(drive, "available")
 	c.expectText(c.manage("audit-log"), "the tenant has a backup", "force-available")
 }
