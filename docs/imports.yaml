@@ -263,8 +263,8 @@ packages:
   daemons/internal/drivers/pciids: [pci, pci/pciids]
   # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
   daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/protection, daemons/internal/shellword, daemons/internal/store, internal/spelling, pci, reconcile,
-    reconcile/placement, rpc]
+    daemons/internal/protection, daemons/internal/remedy, daemons/internal/shellword, daemons/internal/store, internal/erasepolicy,
+    internal/spelling, pci, reconcile, reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
   daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
     daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
@@ -274,7 +274,7 @@ packages:
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
-  daemons/internal/hardware: [arq, daemons/internal/protection, daemons/internal/shellword, internal/cardserial,
+  daemons/internal/hardware: [arq, daemons/internal/protection, daemons/internal/remedy, internal/cardserial,
     internal/placeholder, nvme, pci, reconcile]
   # lists the protections that are off on a host, with consequence and remedy. Out of scope: withholding a device.
   daemons/internal/protection: []
@@ -296,6 +296,8 @@ packages:
   # process lifecycle: signals, readiness, metrics, periodic jobs, ordered shutdown. Out of scope: service logic.
   daemons/internal/service: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment, daemons/internal/logging,
     rpc]
+  # the steps, commands and warnings of a remedy, and their text. Out of scope: choosing a remedy.
+  daemons/internal/remedy: [daemons/internal/shellword]
   # quotes the arguments of recommended commands. Out of scope: running them.
   daemons/internal/shellword: []
   # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
@@ -324,6 +326,8 @@ packages:
   daemons/internal/test/overload: []
   # tests that each way to hand out a device has each protection, or says that it is off.
   daemons/internal/test/protections: []
+  # tests that the printed remedy ends each problem.
+  daemons/internal/test/remedies: []
   # make packages: installs the packages and runs the installation and migration pages.
   daemons/internal/test/packages: []
   # test environment: real Keystone, Placement, broker and databases, a Nova stub, and the Go and Python daemons. Out of scope:

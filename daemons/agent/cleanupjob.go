@@ -89,7 +89,7 @@ func (j *cleanupJob) run(ctx context.Context) error {
 		return err
 	}
 	if failure != nil {
-		j.log.Error("device cleanup failed; device quarantined", "error", failure, "retry", "cyborg-manage nvme retry "+j.target.UUID)
+		j.log.Error("device cleanup failed; device quarantined", "error", failure, "retry", "cyborg-manage device clean "+j.target.UUID)
 		return j.recordOutcome(ctx, attempt, nvme.Failed, failure.Error())
 	}
 	j.log.Info("device cleanup succeeded")
@@ -138,7 +138,7 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 	if err := j.conductor.Begin(ctx, j.target.UUID, attempt); err != nil {
 		return err
 	}
-	j.log.Error("device quarantined again", "reason", reason, "retry", "cyborg-manage nvme retry "+j.target.UUID,
+	j.log.Error("device quarantined again", "reason", reason, "retry", "cyborg-manage device clean "+j.target.UUID,
 		"to_override", j.store.describeConsent(j.target.Address, pool.ForceAvailable, j.record)+" and repeat force-available")
 	if err := j.recordOutcome(ctx, attempt, nvme.Failed, reason); err != nil {
 		return err

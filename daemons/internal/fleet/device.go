@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -53,7 +54,7 @@ func stateOf(u Units) State {
 }
 
 func (d *Device) addReason(r Reason) {
-	if r.Code != "" && !slices.Contains(d.Reasons, r) {
+	if r.Code != "" && !slices.ContainsFunc(d.Reasons, r.IsSameReason) {
 		d.Reasons = append(d.Reasons, r)
 	}
 }
@@ -84,15 +85,19 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 	r := Reason{Code: Code(cause.Code)}
 	switch cause.Code {
 	case reconcile.CauseDrained:
-		r.Detail, r.Remedy = strings.TrimSuffix("the host is drained: "+b.host.State.DrainReason, ": "), "run "+formatCommand("host resume", b.Host)
+		r.Detail = strings.TrimSuffix("the host is drained: "+b.host.State.DrainReason, ": ")
+		r.Ways = remedy.Only(remedy.Manage("host", "resume", b.Host))
 	case reconcile.CauseStale:
 		return staleReason(b.Host)
 	case reconcile.CauseDisabled:
-		r.Detail, r.Remedy = strings.TrimSuffix("the device is disabled: "+b.DisableReasons[b.UUID], ": "), "run "+formatCommand("device enable", b.UUID)
+		r.Detail = strings.TrimSuffix("the device is disabled: "+b.DisableReasons[b.UUID], ": ")
+		r.Ways = remedy.Only(remedy.Manage("device", "enable", b.UUID))
 	case reconcile.CauseNoVFIODriver, reconcile.CauseNoVGPUType, reconcile.CauseBridge, reconcile.CauseNoIOMMU, reconcile.CauseAddressChanged:
 		return b.describeUnusable(c, cause)
 	case reconcile.CauseEraseFailed:
-		b.State, r.Detail, r.Remedy = StateError, "the erase failed", "fix the cause in the agent's log, then run "+formatCommand("nvme retry", b.UUID)
+		b.State = StateError
+		r.Detail = "the erase failed"
+		r.Ways = b.findOwnSite().adviseOnFailedCleanup()
 		if failure := b.EraseWaits[b.UUID]; failure != "" && b.Type != arq.DeviceTypeNVMe {
 			r.Detail = "the cleanup failed: " + failure
 		} else if failure != "" {
@@ -110,7 +115,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 	case reconcile.CauseWithdrawn:
 		return b.describeWithdrawal(c)
 	case reconcile.CauseLeaked:
-		r.Detail, r.Remedy = "an attach handle is marked as in use but has no ARQ", auditRemedy
+		r.Detail = "an attach handle is marked as in use but has no ARQ"
+		r.Ways = remedy.Ways{adviseAudit(remedy.Always)}
 	case reconcile.CauseConflict:
 		r.Detail = "reserved until the conductor confirms that a former holder has no allocation"
 		if cause.Blocker != nil {
@@ -120,9 +126,10 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return guestReason(cause.Blocker, b.host.Hardware.IsUncertainGuest(cause.Blocker.Instance))
 	case reconcile.CauseOrphan:
 		r.Detail = "an ARQ holds a unit that Placement does not allocate to its instance"
-		r.Remedy = "find it with `cyborg-manage arq list --orphaned`; if the instance is gone, run `cyborg-manage arq release ARQ`"
+		r.Ways = adviseOnOrphan(b.Holders, b.Type == arq.DeviceTypeNVMe)
 	case reconcile.CauseManual:
-		r.Detail, r.Remedy = "units were reserved by hand in Placement", "lower the reserved amount of provider "+c.Provider
+		r.Detail = "units were reserved by hand in Placement"
+		r.Ways = remedy.Only(remedy.Manage("provider", "sync", c.Deployable.Name))
 	case reconcile.CauseSet:
 		r.Detail = "another member of the set is not free"
 	case reconcile.CauseTooSmall:
@@ -130,7 +137,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 	default:
 		r.Detail = "see the manual"
 	}
-	return r
+	return newReason(r.Code, r.Detail, r.Ways)
 }
 
 func (b *deviceBuilder) describeOperation(cause reconcile.Cause) Reason {
@@ -141,10 +148,8 @@ func (b *deviceBuilder) describeOperation(cause reconcile.Cause) Reason {
 	case cause.Code == reconcile.CauseOperation:
 		return Reason{Code: CodeOperation, Detail: fmt.Sprintf("the %s operation is running", lease.Kind)}
 	}
-	return Reason{
-		CodeOperationUnknown, fmt.Sprintf("the outcome of the %s operation is unknown", lease.Kind),
-		"check the agent; once the operation has ended on the host, run " + formatCommand("operation release", lease.Handle.UUID),
-	}
+	release := remedy.NewWay(remedy.OperationHasEnded, remedy.Manage("operation", "release", lease.Handle.UUID))
+	return newReason(CodeOperationUnknown, fmt.Sprintf("the outcome of the %s operation is unknown", lease.Kind), remedy.Ways{release})
 }
 
 // describeErase also sets the state and the erase of the device.
@@ -165,9 +170,9 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	case b.Erase.Running:
 		return Reason{Code: CodeErasing, Detail: "the device is being erased"}
 	case code == reconcile.CauseOperationUnknown:
-		return Reason{CodeOperationUnknown, "the agent has stopped confirming the erase", "check cyborg-agent on the host"}
-	case b.Erase.Waiting != "": // the stored reason includes the remedy, if the operator has one
-		return Reason{CodeEraseWaiting, "the erase is delayed: " + b.Erase.Waiting, "remove that cause; the erase then starts automatically"}
+		return newReason(CodeOperationUnknown, "the agent has stopped confirming the erase", b.findOwnSite().adviseOnIdleCleanup())
+	case b.Erase.Waiting != "":
+		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(b.Erase.Waiting))
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}
 }
@@ -180,8 +185,5 @@ func (b *deviceBuilder) describeWithdrawal(c *reconcile.Capacity) Reason {
 	if isBinding := c.Has(reconcile.CauseExclusive) && slices.ContainsFunc(b.Holders, func(h Holder) bool { return h.State == arq.BindStarted }); isBinding || !c.Publishable {
 		return Reason{} // a bind, a cleanup or an operation explains it
 	}
-	return Reason{
-		CodeWithdrawn, "the device is not published to Placement",
-		"if the next report does not publish it, run " + formatCommand("host plan", b.Host),
-	}
+	return newReason(CodeWithdrawn, "the device is not published to Placement", adviseStartingAgent("unless its next report publishes the device"))
 }

@@ -166,7 +166,7 @@ func (f *funnel) requireFreeUnits(d demand) {
 	case rightAmount != "":
 		step.Hint = rightAmount
 	case unbindable > 0:
-		step.Hint = fmt.Sprintf("%d free in Placement but not in the database, so a bind can fail; %s", unbindable, auditRemedy)
+		step.Hint = fmt.Sprintf("%d free in Placement but not in the database, so a bind can fail; run `cyborg-manage audit`", unbindable)
 	case step.Providers == 0 && excluded[CodeTooSmall] > 0 && d.amount > 1:
 		step.Hint = "one provider must satisfy a whole group; use one group per card"
 	}

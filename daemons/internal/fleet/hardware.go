@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -49,7 +50,8 @@ type LostCard struct {
 }
 
 // addHardwareProblems runs after the host's devices and other problems are known.
-func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
+func (s *snapshot) addHardwareProblems(h *Host, stored *store.Host) {
+	status := stored.Hardware
 	onCard := func(card hardware.Address) func(Device) bool {
 		return func(d Device) bool {
 			return d.hasFunction(card) || slices.ContainsFunc(status.Children[card], d.hasFunction)
@@ -65,10 +67,8 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 		}
 		card := LostCard{loss.Address.String(), s.models[productOfLoss(loss)].name, loss.Since, slices.ContainsFunc(h.Devices, isOnCard)}
 		h.Lost = append(h.Lost, card)
-		h.addProblem(card.Address, Reason{
-			CodeLost, fmt.Sprintf("the %s left the PCI bus at %s", card.Model, formatTime(loss.Since)),
-			"replace the card; if it is gone for good, run " + formatCommand("device acknowledge", h.Name, card.Address),
-		})
+		detail := fmt.Sprintf("the %s left the PCI bus at %s", card.Model, formatTime(loss.Since))
+		h.addProblem(card.Address, newReason(CodeLost, detail, s.findSite(stored, card.Address).adviseOnObstacle()))
 	}
 	if status.Damage != "" && len(h.Devices) > 0 {
 		h.addProblem("", describeDamage(h.Name, h.Devices[0].Address))
@@ -84,7 +84,7 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 	for i := range status.Mismatches {
 		// A candidate is a problem of the device that it may be, and a dispute is one of the host.
 		if m := &status.Mismatches[i]; m.Kind != hardware.Candidate && m.Kind != hardware.Disputed {
-			h.addProblem(m.Address.String(), describeMismatch(h.Name, m, status.Status))
+			h.addProblem(m.Address.String(), s.describeMismatch(stored, m))
 		}
 	}
 	for _, p := range h.Problems {
@@ -96,7 +96,7 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 
 func describeErrors(host string, burst hardware.ErrorBurst) Reason {
 	detail := fmt.Sprintf("new uncorrectable PCIe errors: %d, the last at %s", burst.Count, formatTime(burst.Last))
-	action := "read the kernel log; replace the card"
+	action := "read the kernel log, and replace the card"
 	switch {
 	case len(burst.Cards) > 0:
 		cards := make([]string, len(burst.Cards))
@@ -107,9 +107,9 @@ func describeErrors(host string, burst hardware.ErrorBurst) Reason {
 		action = "find the source in the kernel log and repair it"
 	case burst.Port != nil:
 		detail += "; counted at its port " + burst.Port.String()
-		action = "read the kernel log; reseat or replace the card"
+		action = "read the kernel log, and reseat or replace the card"
 	}
-	return Reason{CodePCIErrors, detail, action + ", or run " + formatCommand("device acknowledge", host, burst.Address.String())}
+	return newReason(CodePCIErrors, detail, adviseOnDegradation(host, burst.Address, action))
 }
 
 // needsOperator is false for functions that are merely spare: a wide rule selects bridges, and a GPU has more virtual
@@ -152,7 +152,7 @@ func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.
 				return describeDamage(b.Host, address.String())
 			}
 			if m := b.host.Hardware.FindMismatch(address); m != nil {
-				return describeMismatch(b.Host, m, b.host.Hardware.Status)
+				return b.describeMismatch(b.host, m)
 			}
 			isCause := func(f hardware.Finding) bool { return f.Address == address && f.Code == hardware.Code(cause.Code) }
 			if i := slices.IndexFunc(b.host.Hardware.Findings, isCause); i >= 0 {
@@ -165,66 +165,40 @@ func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.
 
 // describeDamage describes a status that cannot be read. address is that of any device of the host.
 func describeDamage(host, address string) Reason {
-	return Reason{
-		Code(reconcile.CauseAddressChanged), hardware.UnreadableDetail,
-		"start the agent, whose next report rewrites it; with a Python agent, check that no card has moved and run " +
-			formatCommand("device acknowledge", host, address),
-	}
+	discard := remedy.NewWay(remedy.AgentIsPython, remedy.Manage("device", "acknowledge", host, address))
+	ways := append(adviseStartingAgent("whose next report rewrites it"), discard)
+	return newReason(Code(reconcile.CauseAddressChanged), hardware.UnreadableDetail, ways)
 }
 
-func describeMismatch(host string, m *hardware.Mismatch, status hardware.Status) Reason {
-	return Reason{Code(reconcile.CauseAddressChanged), m.Detail, adviseOnMismatch(host, m, status)}
-}
-
-// adviseOnMismatch returns the remedy for an address of a host that cannot be trusted.
-func adviseOnMismatch(host string, m *hardware.Mismatch, status hardware.Status) string {
-	const restore = "put the device back, or delete or shelve its instance, which erases its NVMe drives; enable a disabled device to remove it"
-	confirm := formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
-	switch {
-	case m.Kind == hardware.Disputed:
-		return "follow the remedy of the host's problem name_disputed, then wait for the next report"
-	case m.Kind == hardware.Reselected:
-		return "correct that rule and restart the agent, or accept the change with " + formatCommand("device acknowledge", host, m.Address.String())
-	case m.Kind == hardware.Uncleaned:
-		return "wait for the cleanup, or retry it if it has failed; if an instance has the device, delete or shelve it, which erases its NVMe drives, " +
-			"or clean the device yourself and run " + confirm
-	case m.Kind == hardware.Displaced && m.Candidates != nil:
-		return restore + "; if it is the same card, run " + confirm
-	case m.Kind == hardware.Displaced:
-		return restore
-	}
-	var pairs []string
-	for _, a := range status.ListUnidentified() {
-		pairs = append(pairs, a.String()+"=CURRENT")
-	}
-	return "bind drives to the nvme driver, which shows their serial numbers, or find out where the devices are and run " +
-		formatCommand("device identify", host, pairs...)
+func (s *snapshot) describeMismatch(h *store.Host, m *hardware.Mismatch) Reason {
+	return newReason(Code(reconcile.CauseAddressChanged), m.Detail, s.findSite(h, m.Address.String()).adviseOnMismatch(m))
 }
 
 func describeFinding(host string, f hardware.Finding) Reason {
-	r := Reason{Code: Code(f.Code)}
+	var detail, action string
+	task := remedy.ConfigureHost
 	switch f.Code {
 	case hardware.NoVFIODriver:
-		r.Detail = "the function has managed: false, but no VFIO driver (driver: " + cmp.Or(f.Detail, "none") + ")"
-		r.Remedy = "bind it to vfio-pci or the vendor's VFIO driver, or remove managed: false from its rule"
+		detail = "the function has managed: false, but no VFIO driver (driver: " + cmp.Or(f.Detail, "none") + ")"
+		action = "bind it to vfio-pci or the vendor's VFIO driver, or remove managed: false from its rule"
 	case hardware.NoVGPUType:
-		r.Detail, r.Remedy = "the virtual function has no vGPU type", "write a type from its nvidia/creatable_vgpu_types to its nvidia/current_vgpu_type"
+		detail, action = "the virtual function has no vGPU type", "write a type from its nvidia/creatable_vgpu_types to its nvidia/current_vgpu_type"
 		if f.Detail != "" {
-			r.Detail, r.Remedy = "the virtual function lacks its former vGPU type "+f.Detail, "write "+f.Detail+" to its nvidia/current_vgpu_type"
+			detail, action = "the virtual function lacks its former vGPU type "+f.Detail, "write "+f.Detail+" to its nvidia/current_vgpu_type"
 		}
 	case hardware.Bridge:
-		r.Detail, r.Remedy = "the function is a PCI bridge, which VFIO cannot assign", "narrow the rule that selects it"
+		task = remedy.CorrectRule
+		detail, action = "the function is a PCI bridge, which VFIO cannot assign", "narrow the rule that selects it"
 	case hardware.NoIOMMU:
-		r.Detail, r.Remedy = "VFIO runs the function in no-IOMMU mode, which hypervisors refuse", "enable the host's IOMMU, and turn off enable_unsafe_noiommu_mode"
+		detail, action = "VFIO runs the function in no-IOMMU mode, which hypervisors refuse", "enable the host's IOMMU, and turn off enable_unsafe_noiommu_mode"
 		if f.Detail == hardware.IOMMUOff {
-			r.Detail = "the host's IOMMU is off, so the function cannot be passed through"
-			r.Remedy = "enable VT-d or AMD-Vi in the firmware and the IOMMU in the kernel (intel_iommu=on for Intel), and reboot"
+			detail = "the host's IOMMU is off, so the function cannot be passed through"
+			action = "enable VT-d or AMD-Vi in the firmware and the IOMMU in the kernel (intel_iommu=on for Intel), and reboot"
 		}
 	case hardware.LinkDegraded:
-		r.Detail, r.Remedy = f.Detail, "reseat the card and check its riser; if the slot is wired that way, run "+
-			formatCommand("device acknowledge", host, f.Address.String())
+		return newReason(Code(f.Code), f.Detail, adviseOnDegradation(host, f.Address, "reseat the card and check its riser"))
 	}
-	return r
+	return newReason(Code(f.Code), detail, remedy.Only(remedy.Do(task, action)))
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }

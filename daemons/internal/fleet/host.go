@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -51,14 +52,18 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 	if !isStorable(name) {
 		return nil, &NotFoundError{"host", name}
 	}
-	o, err := r.readOverview(ctx, store.FleetQuery{Host: name, Traits: true})
+	s, err := r.readSnapshot(ctx, store.FleetQuery{Host: name, Traits: true})
 	if err != nil {
 		return nil, err
 	}
-	if len(o.Hosts) == 0 {
+	if len(s.Hosts) == 0 {
 		return nil, &NotFoundError{"host", name}
 	}
-	h := &HostDetails{Host: o.Hosts[0], Missing: o.Missing}
+	h := &HostDetails{Host: s.buildHost(s.OnlyHost()), Missing: s.findGaps()}
+	s.servers = r.lookUpServers(ctx, &h.Host)
+	if len(s.servers) > 0 {
+		h.Host = s.buildHost(s.OnlyHost())
+	}
 	if h.ProtectionsOff, err = r.readProtectionsOff(ctx, &h.Host); err != nil {
 		return nil, err
 	}
@@ -76,7 +81,7 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 		h.Missing = append(h.Missing, agentGap(h.Name, agentErr))
 	}
 	h.AgentResponds = agentErr == nil || isOlderAgent(agentErr)
-	h.addDrives(drives)
+	s.addDrives(h, drives)
 	h.addMismatches()
 	return h, nil
 }
@@ -124,25 +129,27 @@ func (h *HostDetails) addMismatches() {
 			if v := p.Placement; v != nil && v.Free != p.Units.Free {
 				detail := fmt.Sprintf("free units of %s: %d in the database, %d in Placement (total %d, reserved %d, allocated %d)",
 					p.Name, p.Units.Free, v.Free, v.Total, v.Reserved, v.Used)
-				h.addProblem(d.Address, Reason{CodeMismatch, detail, "unless an instance is being built or units were reserved by hand, " + auditRemedy})
+				h.addProblem(d.Address, newReason(CodeMismatch, detail, remedy.Ways{adviseAudit(remedy.DifferenceIsUnexplained)}))
 			}
 		}
 	}
 }
 
-func (h *HostDetails) addDrives(drives []cyborgrpc.DriveStatus) {
+func (s *snapshot) addDrives(h *HostDetails, drives []cyborgrpc.DriveStatus) {
 	h.Drives = append([]cyborgrpc.DriveStatus{}, drives...)
 	for _, d := range h.Devices {
 		if d.Erase != nil {
 			d.Erase.setDrive(drives)
 		}
 	}
-	const remedy = "run `cyborg-agent nvme status` on the host and see the agent's log"
 	for _, drive := range drives {
+		detail := drive.Reason
 		if drive.Stalled {
-			h.addProblem(drive.Address, Reason{CodeDrive, "the erase has made no progress for minutes", remedy})
-		} else if drive.Reason != "" && drive.Activity == "" {
-			h.addProblem(drive.Address, Reason{CodeDrive, drive.Reason, remedy})
+			detail = "the erase has made no progress for minutes"
+		} else if drive.Reason == "" || drive.Activity != "" {
+			continue
 		}
+		ways := s.findSite(s.OnlyHost(), drive.Address).adviseOnDrive(drive, s.EraseWaits[drive.Device])
+		h.addProblem(drive.Address, newReason(CodeDrive, detail, ways))
 	}
 }

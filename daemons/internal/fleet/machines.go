@@ -25,7 +25,7 @@ func (s *snapshot) addMachineProblems(h *Host, tenure *hardware.Tenure) {
 	var problems []Problem
 	for _, m := range machines {
 		refusal := tenure.DescribeRefusal(h.Name, m)
-		problems = append(problems, Problem{Host: h.Name, Reason: Reason{code, refusal.Detail, refusal.Remedy}})
+		problems = append(problems, Problem{Host: h.Name, Reason: newReason(code, refusal.Detail, tenure.AdviseOnRefusal(h.Name, m))})
 	}
 	h.Problems = slices.Insert(h.Problems, 0, problems...)
 }

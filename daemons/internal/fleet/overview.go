@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -20,6 +21,8 @@ type Reader struct {
 	Store     *store.Store
 	Placement *placement.Client
 	Agents    Agents
+	// Nova lets the remedies of [Reader.Host] fit the state of the servers.
+	Nova instances.Nova
 	// PlacementErr and AgentsErr say why the corresponding client is nil.
 	PlacementErr, AgentsErr error
 	// PCIIDs provides the names of models that are stored as PCI IDs.
@@ -41,13 +44,20 @@ func (r *Reader) Overview(ctx context.Context) (*Overview, error) {
 }
 
 func (r *Reader) readOverview(ctx context.Context, q store.FleetQuery) (*Overview, error) {
+	s, err := r.readSnapshot(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return s.buildOverview(), nil
+}
+
+func (r *Reader) readSnapshot(ctx context.Context, q store.FleetQuery) (*snapshot, error) {
 	q.ForDisplay = true
 	rows, err := r.Store.Fleet(ctx, q)
 	if err != nil {
 		return nil, fmt.Errorf("read devices: %w", err)
 	}
-	s := snapshot{Fleet: rows, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}
-	return s.buildOverview(), nil
+	return &snapshot{Fleet: rows, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}, nil
 }
 
 // snapshot holds all inputs of an overview.
@@ -56,6 +66,8 @@ type snapshot struct {
 	models map[product]model
 	now    time.Time
 	period time.Duration
+	// servers holds the answers of Nova, which is asked only for the details of a host.
+	servers map[string]instances.Lookup
 }
 
 func (s *snapshot) buildOverview() *Overview {
@@ -85,7 +97,7 @@ func (s *snapshot) findGaps() []Gap {
 func (s *snapshot) buildHost(h *store.Host) Host {
 	host := Host{
 		Name: h.State.Host, ReportedAt: h.State.ReportedAt, Stale: h.State.IsStale(), Drained: h.State.IsDrained(),
-		DrainReason: h.State.DrainReason, Problems: describeReport(h.State.Host, h.State.Report), Devices: make([]Device, len(h.Devices)),
+		DrainReason: h.State.DrainReason, Problems: s.describeReport(h), Devices: make([]Device, len(h.Devices)),
 		Overdue: h.State.IsOverdue(s.now, s.period),
 	}
 	capacities := reconcile.Assess(&h.HostFacts)
@@ -104,22 +116,21 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: overdueReason()})
 	}
 	for i := range host.Devices {
-		host.addDeviceProblems(&host.Devices[i], s.now)
+		s.addDeviceProblems(&host, h, &host.Devices[i])
 	}
-	s.addHardwareProblems(&host, h.Hardware)
+	s.addHardwareProblems(&host, h)
 	s.addMachineProblems(&host, h.Tenure)
 	return host
 }
 
-func (h *Host) addDeviceProblems(d *Device, now time.Time) {
+func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 	for _, reason := range d.Reasons {
 		if reason.Code.isProblem() {
 			h.addProblem(d.Address, reason)
 		}
-		if reason.Code == CodeErasePending && now.Sub(d.Erase.Since) > time.Hour && !h.isQueued(d) {
-			h.addProblem(d.Address, Reason{
-				CodeEraseOverdue, "the erase has been pending for over an hour", "ask the agent with " + formatCommand("host show", h.Name),
-			})
+		if reason.Code == CodeErasePending && s.now.Sub(d.Erase.Since) > time.Hour && !h.isQueued(d) {
+			ways := s.findSite(stored, d.Address).adviseOnIdleCleanup()
+			h.addProblem(d.Address, newReason(CodeEraseOverdue, "the erase has been pending for over an hour", ways))
 		}
 	}
 }
@@ -132,9 +143,14 @@ func (h *Host) isQueued(d *Device) bool {
 }
 
 func (h *Host) addProblem(address string, reason Reason) {
-	if p := (Problem{h.Name, address, reason}); !slices.Contains(h.Problems, p) {
-		h.Problems = append(h.Problems, p)
+	if !h.HasProblem(address, reason) {
+		h.Problems = append(h.Problems, Problem{h.Name, address, reason})
 	}
+}
+
+// HasProblem reports whether a reason is among the problems at an address.
+func (h *Host) HasProblem(address string, reason Reason) bool {
+	return slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.Address == address && p.IsSameReason(reason) })
 }
 
 // AddressOf extracts the PCI address from a control path or attach_info. It returns text unchanged if there is none.

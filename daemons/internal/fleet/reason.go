@@ -3,10 +3,9 @@ package fleet
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -15,7 +14,18 @@ import (
 type Reason struct {
 	Code   Code   `json:"code"`
 	Detail string `json:"detail"`
-	Remedy string `json:"remedy,omitempty"` // empty if the condition ends by itself; commands are in backquotes
+	// Remedy is the text of Ways, with commands in backquotes. Both are empty if the condition ends by itself.
+	Remedy string      `json:"remedy,omitempty"`
+	Ways   remedy.Ways `json:"remedies,omitempty"`
+}
+
+func newReason(code Code, detail string, ways remedy.Ways) Reason {
+	return Reason{Code: code, Detail: detail, Remedy: ways.String(), Ways: ways}
+}
+
+// IsSameReason reports whether two reasons read the same.
+func (r Reason) IsSameReason(other Reason) bool {
+	return r.Code == other.Code && r.Detail == other.Detail && r.Remedy == other.Remedy
 }
 
 // Code identifies a kind of [Reason]. The problems of a report use the values of [reconcile.ProblemReason].
@@ -78,94 +88,25 @@ func (c Code) isProblem() bool {
 	return false
 }
 
-const auditRemedy = "run `cyborg-manage audit`"
-
-// formatCommand returns a cyborg-manage command that is safe to paste into a shell.
-func formatCommand(command, argument string, flags ...string) string {
-	return "`cyborg-manage " + strings.Join(append([]string{command, shellword.Quote(argument)}, flags...), " ") + "`"
-}
-
 // guestReason describes a function that a guest has without an ARQ.
 func guestReason(b *reconcile.Blocker, isUncertain bool) Reason {
-	guest := shellword.Quote(cmp.Or(b.Guest.Name, b.Instance))
-	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", guest, b.Instance, b.Address)
+	guest := cmp.Or(b.Guest.Name, b.Instance)
+	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", shellword.Quote(guest), b.Instance, b.Address)
 	if b.Conflict != pci.ConflictFunction {
 		detail += " (" + string(b.Conflict) + ")"
 	}
 	if isUncertain {
-		return Reason{
-			CodeGuest, detail + ", unless its definition has outdated PCI addresses",
-			"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`, and hard-reboot the server once it has its ARQs, " +
-				"which rewrites the definition; otherwise stop the guest and run `virsh undefine --keep-nvram " + guest + "` on the host",
-		}
+		detail += ", unless its definition has outdated PCI addresses"
 	}
-	return Reason{
-		CodeGuest, detail,
-		"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`; to remove an unwanted guest, " +
-			"run `virsh destroy " + guest + "` and `virsh undefine --keep-nvram " + guest + "` on the host",
-	}
+	return newReason(CodeGuest, detail, adviseOnGuest(guest, b.Instance, isUncertain))
 }
 
 func staleReason(host string) Reason {
-	return Reason{
-		CodeStale, "the agent has stopped reporting",
-		"check cyborg-agent on the host; remove a decommissioned host with " + formatCommand("host forget", host),
-	}
+	ways := append(adviseStartingAgent("and check that it reaches the message bus"), adviseForgetting(remedy.HostIsGone, host))
+	return newReason(CodeStale, "the agent has stopped reporting", ways)
 }
 
 func overdueReason() Reason {
-	return Reason{CodeReportOverdue, "no report was recorded for five periods", "check the conductors, the message bus and cyborg-agent on the host"}
-}
-
-// describeReport returns the problems that the conductor found in a host's report.
-func describeReport(host string, report store.ReportSummary) []Problem {
-	problems := []Problem{}
-	if report.Error != "" {
-		problems = append(problems, Problem{Host: host, Reason: Reason{
-			CodeReportFailed, "the last report failed: " + report.Error, "see the conductor's log; the agent retries every period",
-		}})
-	}
-	for _, p := range report.Problems {
-		meaning, remedy := adviseOn(p.Reason, host)
-		if subject := strings.TrimSpace(cmp.Or(p.Handle, p.Deployable) + " " + p.Field); subject != "" {
-			meaning += " (" + subject + ")"
-		}
-		if p.Stored != "" || p.Reported != "" {
-			meaning += fmt.Sprintf(": stored %q, reported %q", p.Stored, p.Reported)
-		}
-		if p.Detail != "" {
-			meaning += ": " + p.Detail
-		}
-		problems = append(problems, Problem{host, AddressOf(p.Device), Reason{Code(p.Reason), meaning, remedy}})
-	}
-	if report.Omitted > 0 {
-		problems = append(problems, Problem{Host: host, Reason: Reason{
-			CodeMoreProblems, fmt.Sprintf("further problems of the last report: %d", report.Omitted), "run " + formatCommand("host plan", host),
-		}})
-	}
-	return problems
-}
-
-func adviseOn(reason reconcile.ProblemReason, host string) (meaning, remedy string) {
-	switch reason {
-	case reconcile.ReasonMissing, reconcile.ReasonAllocated:
-		return "the device is in use but no longer reported", "restore the device or its device_spec entry, or delete or shelve its instance, which erases its NVMe drives"
-	case reconcile.ReasonDisabled:
-		return "the disabled device is no longer reported", "restore the device, or enable it so that the next report removes it"
-	case reconcile.ReasonSetIncomplete:
-		return "a set is incomplete", "restore the missing function, or correct set and set_size; cyborg-agent explain on the host shows the members"
-	case reconcile.ReasonSetWaiting:
-		return "a change of sets is not applied yet", "wait until the devices are free and enabled, or undo the change of device_spec"
-	case reconcile.ReasonFaulty:
-		return "the agent cannot read the device", "check the device and the kernel log on the host"
-	case reconcile.ReasonTypeHeld, reconcile.ReasonCardHeld, reconcile.ReasonHandleHeld, reconcile.ReasonClassHeld, reconcile.ReasonManaged:
-		return "a change of the device was not applied", "undo the change on the host, or delete or shelve the device's instance, which erases its NVMe drives"
-	case reconcile.ReasonDuplicate, reconcile.ReasonNameTaken, reconcile.ReasonFunctionTaken:
-		return "two devices claim the same name or PCI function", "check that host names are unique and that only one driver selects the device"
-	case reconcile.ReasonUnreachable, reconcile.ReasonRefused:
-		return "Placement was not updated", "check Placement and the conductor's [placement] options; the next report retries"
-	case reconcile.ReasonOrphan, reconcile.ReasonForeign, reconcile.ReasonTwins:
-		return "the stored rows or providers are inconsistent", auditRemedy
-	}
-	return "the conductor cannot apply part of the report", "run " + formatCommand("host plan", host) + " and see the conductor's log"
+	check := remedy.Do(remedy.StartAgent, "check the conductors, the message bus and cyborg-agent on the host")
+	return newReason(CodeReportOverdue, "no report was recorded for five periods", remedy.Only(check))
 }

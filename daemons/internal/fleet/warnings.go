@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
 // The warnings about a device profile.
@@ -34,21 +36,17 @@ func findWarnings(groups []requestGroup, pool *candidatePool) (warnings []Reason
 	}
 	hosts := listChoices(groups, pool)
 	if i := slices.IndexFunc(hosts, hostChoices.isWide); i >= 0 {
-		warnings = append(warnings, Reason{
-			Code: CodeWideProfile,
-			Detail: fmt.Sprintf("Placement tries %.4g combinations of providers on an idle host such as %s, so scheduling can time out",
-				hosts[i].countCombinations(), hosts[i].host),
-			Remedy: "declare sets in [pci] device_spec, or check that placement.conf has " + placementSettings,
-		})
+		detail := fmt.Sprintf("Placement tries %.4g combinations of providers on an idle host such as %s, so scheduling can time out",
+			hosts[i].countCombinations(), hosts[i].host)
+		step := remedy.Do(remedy.CorrectRule, "declare sets in [pci] device_spec, or check that placement.conf has "+placementSettings)
+		warnings = append(warnings, newReason(CodeWideProfile, detail, remedy.Only(step)))
 	}
 	for _, h := range hosts {
 		if first, foreign := h.findMixedCards(); first != nil {
-			return append(warnings, Reason{
-				Code: CodeMixedCards,
-				Detail: fmt.Sprintf("nothing keeps the groups on the same card: a server on %s can get %s with %s, and then blocks two cards",
-					h.host, first.Address, foreign.Address),
-				Remedy: `give the rules of a card's functions the keys "set": "card" and "set_size", and request the set`,
-			})
+			detail := fmt.Sprintf("nothing keeps the groups on the same card: a server on %s can get %s with %s, and then blocks two cards",
+				h.host, first.Address, foreign.Address)
+			step := remedy.Do(remedy.CorrectRule, `give the rules of a card's functions the keys "set": "card" and "set_size", and request the set`)
+			return append(warnings, newReason(CodeMixedCards, detail, remedy.Only(step)))
 		}
 	}
 	return warnings

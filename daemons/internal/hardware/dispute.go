@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -106,22 +106,22 @@ func joinMachines(machines []Machine) string {
 
 // DescribeRefusal returns the problem of a machine that is refused. During a dispute, that includes the holder.
 func (t Tenure) DescribeRefusal(host string, m Machine) *RefusedError {
-	const rename = "stop its cyborg-agent and correct [DEFAULT] host and [agent] resource_provider_name"
+	detail := fmt.Sprintf("%s is refused, because the name belongs to %s", m, t.Holder)
+	if t.IsDisputed {
+		detail = fmt.Sprintf("%s and another have both reported under this name, so all devices are withheld", m)
+	}
+	return &RefusedError{Host: host, Detail: detail, Remedy: t.AdviseOnRefusal(host, m).String()}
+}
+
+// AdviseOnRefusal returns the remedy for a machine that is refused.
+func (t Tenure) AdviseOnRefusal(host string, m Machine) remedy.Ways {
 	id := m.ID()
 	if id == t.Holder.BootID && m.differsFrom(t.Holder.Board) {
 		id = Machine{Board: m.Board}.ID()
 	}
-	command := "`cyborg-manage host hand-over " + shellword.Quote(host) + " " + shellword.Quote(id) + "`"
-	if t.IsDisputed {
-		return &RefusedError{
-			Host:   host,
-			Detail: fmt.Sprintf("%s and another have both reported under this name, so all devices are withheld", m),
-			Remedy: "if it is not the machine that runs this host's servers, " + rename + "; if it is, run " + command,
-		}
-	}
-	return &RefusedError{
-		Host:   host,
-		Detail: fmt.Sprintf("%s is refused, because the name belongs to %s", m, t.Holder),
-		Remedy: "if the refused machine has a copied configuration, " + rename + "; if it replaces the other, run " + command,
+	rename := remedy.Do(remedy.StopAgent, "stop its cyborg-agent and correct [DEFAULT] host and [agent] resource_provider_name")
+	return remedy.Ways{
+		remedy.NewWay(remedy.MachineIsImpostor, rename),
+		remedy.NewWay(remedy.MachineRunsServers, remedy.Manage("host", "hand-over", host, id)),
 	}
 }

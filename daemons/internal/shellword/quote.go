@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var plainWord = regexp.MustCompile(`^[\w.:-]+$`)
+var plainWord = regexp.MustCompile(`^[\w.:-][\w.:=-]*$`)
 
 // Quote returns an argument in a form that is safe to paste into a shell.
 func Quote(argument string) string {

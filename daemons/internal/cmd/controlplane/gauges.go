@@ -166,10 +166,11 @@ func (m *metrics) addModelUnits(add addSample, o *fleet.Overview) {
 }
 
 func addCardProblems(add addSample, o *fleet.Overview) {
-	isAdded := map[fleet.Problem]bool{} // a repeated series would fail the whole scrape
+	type series struct{ host, address, code string }
+	isAdded := map[series]bool{} // a repeated series would fail the whole scrape
 	for _, p := range o.Problems() {
-		if p.Reason = (fleet.Reason{Code: p.Code}); p.Code.Health() != "" && !isAdded[p] {
-			isAdded[p] = true
+		if key := (series{p.Host, p.Address, string(p.Code)}); p.Code.Health() != "" && !isAdded[key] {
+			isAdded[key] = true
 			add("cyborg_card_problem", 1, p.Host, p.Address, string(p.Code.Health()), string(p.Code))
 		}
 	}

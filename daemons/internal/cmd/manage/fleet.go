@@ -17,6 +17,9 @@ func (s *session) newFleetReader(ctx context.Context) *fleet.Reader {
 	r := s.newDatabaseReader()
 	r.PlacementErr = s.connectPlacement(ctx)
 	r.Placement = s.cloud.Placement
+	if s.cloud.Nova != nil {
+		r.Nova = s.cloud.Nova
+	}
 	return r
 }
 

@@ -57,8 +57,8 @@ func writeHost(w io.Writer, h *fleet.HostDetails) error {
 	for _, d := range h.Devices {
 		devices = append(devices, &d)
 		for _, reason := range d.Reasons {
-			if p := (fleet.Problem{Host: h.Name, Address: d.Address, Reason: reason}); !slices.Contains(h.Problems, p) {
-				reasons = append(reasons, p)
+			if !h.HasProblem(d.Address, reason) {
+				reasons = append(reasons, fleet.Problem{Host: h.Name, Address: d.Address, Reason: reason})
 			}
 		}
 	}
@@ -127,20 +127,24 @@ func formatReasons(title string, problems []fleet.Problem) string {
 		return ""
 	}
 	var order []fleet.Reason
-	addresses := map[fleet.Reason][]string{}
+	addresses := map[int][]string{} // by index in order
 	for _, p := range problems {
-		if addresses[p.Reason] == nil {
+		i := slices.IndexFunc(order, p.IsSameReason)
+		if i < 0 {
+			i = len(order)
 			order = append(order, p.Reason)
 		}
-		addresses[p.Reason] = append(addresses[p.Reason], p.Address)
+		addresses[i] = append(addresses[i], p.Address)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s:\n", title)
-	for _, r := range order {
-		subject := strings.TrimSpace(string(r.Code) + " " + strings.Join(addresses[r], " "))
+	for i, r := range order {
+		subject := strings.TrimSpace(string(r.Code) + " " + strings.Join(addresses[i], " "))
 		fmt.Fprintf(&b, "  %s\n", cli.Printable(subject+": "+r.Detail))
-		if r.Remedy != "" {
-			fmt.Fprintf(&b, "    remedy: %s\n", cli.Printable(r.Remedy))
+		label := "remedy"
+		for _, way := range r.Ways {
+			fmt.Fprintf(&b, "    %6s: %s\n", label, cli.Printable(way.String()))
+			label = "or"
 		}
 	}
 	return b.String()

@@ -78,7 +78,7 @@ func (r ruling) describe(device string) string {
 		waiting = "erase is waiting for instance " + r.instance + ": "
 	}
 	text := waiting + string(r.reason)
-	giveUp := "give up the data with cyborg-manage nvme allow-erase " + device + " --reason TEXT"
+	giveUp := "give up the data with cyborg-manage device clean " + device + " --discard-data --reason TEXT"
 	switch {
 	case r.reason == erasepolicy.WaitForIdentity, r.reason == erasepolicy.WaitForInspection:
 		return text + "; follow the advice of cyborg-manage host show"

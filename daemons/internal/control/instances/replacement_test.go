@@ -38,7 +38,7 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			server := b.Boot(b.at("1b"))
 			replace(b, "1b")
 			b.wantRefusal(server)
-			b.wantProblem("serial number new may have replaced another", "device identify cn1 0000:1b:00.0=0000:1b:00.0")
+			b.wantProblem("serial number new may have replaced another", "device mark-clean "+b.at("1b").Device().UUID)
 			b.replug("1b slot=1 iommu=1") // a hidden serial number changes nothing
 			b.wantRefusal(server)
 			server.Delete()

@@ -16,7 +16,7 @@ const (
 	releaseARQ       = "cyborg-manage arq release"
 	restoreARQs      = "cyborg-manage arq restore"
 	restoreRemedy    = "Give the server its devices back, and hard-reboot it if its guest lacks them. If the command refuses because they are unknown or taken, " +
-		"shelve and unshelve the server, which gives it new, erased devices."
+		"follow its advice."
 )
 
 // holding is the use of one provider by one instance.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 )
 
 // hostCheck collects the differences in one reading of a host. It does no I/O.
@@ -107,9 +108,19 @@ func (c *hostCheck) checkHandles(p *providerView) {
 	for _, h := range p.Handles {
 		if len(h.ARQs) > 1 {
 			c.add(HandleShared, h.UUID, "one attach handle of "+p.Name+" is bound to the ARQs "+strings.Join(h.ARQs, ", "),
-				"Only one guest can use it. Find the servers of these ARQs, and shelve or delete all but one, which erases their NVMe drives.", "cyborg-manage arq list")
+				c.adviseOnSharing(h.ARQs), "cyborg-manage arq list")
 		}
 	}
+}
+
+func (c *hostCheck) adviseOnSharing(arqs []string) string {
+	action := "shelve or delete"
+	for _, id := range arqs {
+		if !instances.CanShelve(c.servers[c.arqs[id].Instance].Server) {
+			action = "delete"
+		}
+	}
+	return "Only one guest can use it. Find the servers of these ARQs, and " + action + " all but one, which erases their NVMe drives."
 }
 
 // checkAddresses names the servers that cannot start, because the address of one of their ARQs cannot be trusted.

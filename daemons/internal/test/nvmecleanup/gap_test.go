@@ -212,7 +212,7 @@ func TestCardIsCleanedAfterAGuestWithoutARQ(t *testing.T) {
 				h.expectWaiting()
 				guest.UndefineGuest()
 				h.expectWaiting()
-				h.expectOutput("host show cn1", "nvme allow-erase "+h.first.Device().UUID)
+				h.expectOutput("host show cn1", "device clean "+h.first.Device().UUID+" --discard-data")
 				h.manageFirst("nvme allow-erase --reason test")
 				h.expectFreeAfter(h.own)
 			}

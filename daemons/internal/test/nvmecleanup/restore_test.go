@@ -272,7 +272,7 @@ func TestMissingEvidenceDoesNotClearAnOwner(t *testing.T) {
 			withUnrecordedServer(t, func(w *world, server *testcloud.Server) {
 				hide(w, server)
 				pass(2 * time.Minute)
-				w.wantWithheld("allow-erase")
+				w.wantWithheld("--discard-data")
 				w.runNVMe("allow-erase", "--reason", "the owner gave up the data")
 				if log := w.Manage("audit-log").Stdout; !strings.Contains(log, server.ID) {
 					w.Errorf("the audit log does not name the owner:\n%s", log)

@@ -29,13 +29,22 @@ func (h *Host) RunRefusingDaemon(args ...string) string {
 	c := h.cloud
 	c.Helper()
 	h.StopAgent()
+	out := h.runProgram(h.Sysfs, args...)
+	if out.Code != 1 {
+		c.Fatalf("the agent of %s exits with %d, want 1: %s", h.Name, out.Code, out.Stdout)
+	}
+	return out.Stdout
+}
+
+// runProgram runs cyborg-agent from its command line. Stdout includes the errors.
+func (h *Host) runProgram(sysfs string, args ...string) Output {
+	c := h.cloud
+	c.Helper()
 	file := filepath.Join(h.Dir, "cyborg.conf")
 	c.Must(os.WriteFile(file, []byte(h.formatConfig()), 0o600))
 	var output strings.Builder
-	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, OpenBus: c.Tool().OpenBus}
+	daemon := agentcmd.Daemon{Sysfs: sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, OpenBus: c.Tool().OpenBus}
 	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &output, Stderr: &output}
-	if code := daemon.Main(c.Context(), v); code != 1 {
-		c.Fatalf("the agent of %s exits with %d, want 1: %s", h.Name, code, &output)
-	}
-	return output.String()
+	code := daemon.Main(c.Context(), v)
+	return Output{Code: code, Stdout: output.String()}
 }

@@ -36,7 +36,7 @@ func TestDashboardBrowserIntegration(t *testing.T) {
 func checkNavigation(b *browser) {
 	for _, step := range []struct{ page, link, text string }{
 		{"overview", ".brand", "H100"},
-		{"host-nvme", "a.cell.error", "cyborg-manage nvme retry"},
+		{"host-nvme", "a.cell.error", "cyborg-manage device clean"},
 		{"erases", "header [href='/erases']", "%"},
 		{"hosts", "header [href='/hosts']", "gpu-08"},
 		{"host-vgpu", "a.cell.partial", "Placement: 4 total, 3 allocated"},

@@ -1,0 +1,124 @@
+package fleet
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// adviseOnObstacle returns the remedy for hardware that no cleanup can reach, or nil.
+func (s site) adviseOnObstacle() remedy.Ways {
+	if m := s.findAmbiguity(); m != nil {
+		return s.adviseOnMismatch(m)
+	}
+	if s.isAbsent() {
+		return s.adviseOnAbsence()
+	}
+	return nil
+}
+
+func (s site) adviseOnFailedCleanup() remedy.Ways {
+	if ways := s.adviseOnObstacle(); ways != nil {
+		return ways
+	}
+	retry := remedy.NewWay(remedy.Always, remedy.Do(remedy.RemoveCause, "remove the cause of the failure"), s.actOnDevice("clean"))
+	return remedy.Ways{retry, s.adviseRetirement(removeDevice()), s.adviseManualCleanup()}
+}
+
+func (s site) adviseManualCleanup() remedy.Way {
+	declare := s.actOnDevice("mark-clean", "--reason", "cleaned-by-hand")
+	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.CleanDevice, "clean the device yourself"), declare)
+	return way.WithWarning("Cyborg does not check this, and a guest can read any data that is left")
+}
+
+// adviseOnIdleCleanup returns the remedy for a cleanup on which no agent works.
+func (s site) adviseOnIdleCleanup() remedy.Ways {
+	if ways := s.adviseOnObstacle(); ways != nil {
+		return ways
+	}
+	return adviseStartingAgent("which resumes the erase")
+}
+
+var waitingInstance = regexp.MustCompile(`waiting for instance ([0-9a-fA-F-]{36}):`)
+
+// adviseOnWait returns the remedy for a delayed cleanup. Conductors and agents of all releases store the cause as text.
+func (s site) adviseOnWait(cause string) remedy.Ways {
+	if ways := s.adviseOnObstacle(); ways != nil {
+		return ways
+	}
+	waitsFor := func(reasons ...erasepolicy.Reason) bool {
+		return slices.ContainsFunc(reasons, func(r erasepolicy.Reason) bool { return strings.Contains(cause, string(r)) })
+	}
+	switch {
+	case waitsFor(erasepolicy.WaitForInspection):
+		return describeDamage(s.name, s.address).Ways
+	case waitsFor(erasepolicy.WaitForNova, erasepolicy.WaitForPlacement):
+		return remedy.Only(remedy.Do(remedy.RestoreService, "make that service reachable for the conductors"))
+	case waitsFor(erasepolicy.WaitForDefinition):
+		remove := remedy.Do(remedy.RemoveGuest, "save that guest's data and undefine it, or hard-reboot it if its ARQs name other devices")
+		return remedy.Ways{remedy.NewWay(remedy.Always, remove).WithWarning("the device is then erased")}
+	case strings.Contains(cause, "give up the data"):
+		return s.adviseOnKeptData(cause)
+	}
+	return remedy.Only(remedy.Do(remedy.RemoveCause, "remove that cause; the erase then starts automatically"))
+}
+
+// adviseOnKeptData returns the remedy for a device whose last server may still need it.
+func (s site) adviseOnKeptData(cause string) (ways remedy.Ways) {
+	discard := remedy.NewWay(remedy.DataIsExpendable, s.actOnDevice("clean", "--discard-data", "--reason", "data-given-up"))
+	match := waitingInstance.FindStringSubmatch(cause)
+	if match == nil {
+		return remedy.Ways{discard.WithWarning("this erases the device")}
+	}
+	server := match[1]
+	if strings.Contains(cause, "arq restore") {
+		ways = append(ways, remedy.NewWay(remedy.ServerIsOnHost, remedy.Manage("arq", "restore", server)))
+	}
+	if strings.Contains(cause, string(erasepolicy.WaitForDriveAllocation)) || strings.Contains(cause, string(erasepolicy.WaitForAllocations)) {
+		release := remedy.NewWay(remedy.ServerIsGone, remedy.Run("openstack", "resource", "provider", "allocation", "delete", server))
+		ways = append(ways, release.WithWarning("the device is then erased"))
+	}
+	deletion := s.adviseDeletion([]string{server})
+	if s.isDrive() {
+		deletion.ErasesDrivesOf = []string{server}
+	}
+	return append(ways, discard.WithWarning("this erases the data of server "+server+" on this device"), deletion)
+}
+
+// adviseOnDrive returns the remedy for what an agent says about a drive.
+func (s site) adviseOnDrive(drive cyborgrpc.DriveStatus, wait string) remedy.Ways {
+	if ways := s.adviseOnObstacle(); ways != nil {
+		return ways
+	}
+	hasFailed := s.isDrive() && s.devices[0].State == reconcile.StateError
+	switch {
+	case drive.Stalled:
+		return remedy.Only(remedy.Do(remedy.RestoreDevice, "wait until [nvme] cleanup_timeout fails the erase, or power-cycle the drive"))
+	case strings.Contains(drive.Reason, "bind it to the nvme driver"):
+		return remedy.Only(remedy.Do(remedy.ConfigureHost, "bind the drive to the nvme driver"))
+	case strings.Contains(drive.Reason, "move it back"):
+		return remedy.Only(remedy.Do(remedy.RestoreDevice, "move the drive back to its former address"))
+	case strings.Contains(drive.Reason, "nvme adopt"):
+		return s.adviseAdoption(drive, hasFailed)
+	case hasFailed:
+		return s.adviseOnFailedCleanup()
+	case wait != "":
+		return s.adviseOnWait(wait)
+	}
+	return remedy.Only(remedy.Do(remedy.RemoveCause, "remove that cause; the agent checks the drive again by itself"))
+}
+
+func (s site) adviseAdoption(drive cyborgrpc.DriveStatus, hasFailed bool) remedy.Ways {
+	adopt := remedy.NewWay(remedy.DataIsExpendable,
+		remedy.Run("cyborg-agent", "nvme", "adopt", drive.Address, "--serial", drive.Serial).WithNote("on the host"))
+	if hasFailed {
+		adopt.Steps = append(adopt.Steps, s.actOnDevice("clean"))
+	}
+	keep := remedy.Only(remedy.Do(remedy.CorrectRule, "to keep its data, exclude the drive from [nvme] device_spec and restart the agent"))
+	return append(keep, adopt.WithWarning("this erases the drive"))
+}

@@ -1,0 +1,131 @@
+package fleet
+
+import (
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+func (s site) actOnDevice(verb string, flags ...string) remedy.Step {
+	return remedy.Manage(slices.Concat([]string{"device", verb}, s.nameDevice(), flags)...)
+}
+
+// adviseOnAbsence returns the remedy for hardware that is dead, gone or no longer selected. All problems of such hardware share it.
+func (s site) adviseOnAbsence() remedy.Ways {
+	restore := "put the device back, or restore the rule that selected it"
+	if len(s.listLostCards()) > 0 {
+		restore = "reseat the device or put it back, and reboot the host if it does not answer"
+	}
+	ways := remedy.Only(remedy.Do(remedy.RestoreDevice, restore))
+	if len(s.listHolders()) > 0 {
+		return slices.Concat(ways, s.adviseReplacement(), s.adviseLeaving())
+	}
+	if len(s.devices) == 0 || s.isSet() {
+		ways = append(ways, remedy.NewWay(remedy.Always, remedy.Do(remedy.FitDevice, "fit a new device of the same model in its place")))
+	}
+	return append(ways, s.adviseRetirement())
+}
+
+// adviseRetirement returns the way that removes a device which no server holds, after the given steps.
+func (s site) adviseRetirement(steps ...remedy.Step) remedy.Way {
+	lost := s.listLostCards()
+	for _, card := range lost {
+		steps = append(steps, remedy.Manage("device", "retire", s.name, card))
+	}
+	if len(lost) == 0 {
+		steps = append(steps, s.actOnDevice("retire"))
+	}
+	if s.isSet() {
+		steps = append(steps, regroupSet())
+	}
+	way := remedy.NewWay(remedy.DeviceIsGone, steps...)
+	if s.isDrive() && s.devices[0].State != reconcile.StateAvailable {
+		way.Warning = "the drive leaves with its last server's data"
+	}
+	return way
+}
+
+func regroupSet() remedy.Step {
+	return remedy.Do(remedy.RegroupSet, "make set and set_size in the rule fit the members that `cyborg-agent explain` shows, and restart the agent")
+}
+
+func removeDevice() remedy.Step {
+	return remedy.Do(remedy.RemoveDevice, "take it out or exclude it from the agent's rules, and wait for a report")
+}
+
+// adviseOnFault returns the remedy for a device that the agent cannot read.
+func (s site) adviseOnFault() remedy.Ways {
+	if s.isAbsent() {
+		return s.adviseOnAbsence()
+	}
+	ways := remedy.Only(remedy.Do(remedy.RestoreDevice, "read the host's kernel log, and reset or reseat the device"))
+	if len(s.listHolders()) > 0 {
+		return slices.Concat(ways, s.adviseReplacement(), s.adviseLeaving())
+	}
+	return append(ways, remedy.NewWay(remedy.DeviceIsGone, removeDevice()))
+}
+
+// adviseOnDegradation returns the remedy for a card that still works.
+func adviseOnDegradation(host string, address hardware.Address, repair string) remedy.Ways {
+	return append(remedy.Only(remedy.Do(remedy.RestoreDevice, repair)), adviseAcceptance(host, address))
+}
+
+func adviseAcceptance(host string, address hardware.Address) remedy.Way {
+	return remedy.NewWay(remedy.StateIsAcceptable, remedy.Manage("device", "acknowledge", host, address.String()))
+}
+
+// adviseOnMismatch returns the remedy for an address that cannot be trusted.
+func (s site) adviseOnMismatch(m *hardware.Mismatch) remedy.Ways {
+	switch m.Kind {
+	case hardware.Disputed:
+		return remedy.Only(remedy.Do(remedy.RemoveCause, "follow the remedy of the host's problem name_disputed, then wait for the next report"))
+	case hardware.Reselected:
+		return append(remedy.Only(remedy.Do(remedy.CorrectRule, "correct that rule and restart the agent")), adviseAcceptance(s.name, m.Address))
+	case hardware.Uncleaned:
+		return s.adviseOnUncleaned()
+	case hardware.Displaced:
+		if m.Candidates == nil {
+			return s.adviseOnAbsence()
+		}
+		confirm := remedy.Manage("device", "identify", s.name, m.Address.String()+"="+m.Address.String())
+		return slices.Insert(s.adviseOnAbsence(), 1, remedy.NewWay(remedy.DeviceIsSame, confirm))
+	}
+	return s.adviseIdentification()
+}
+
+func (s site) adviseOnUncleaned() remedy.Ways {
+	if len(s.listHolders()) > 0 {
+		return slices.Concat(s.adviseReplacement(), remedy.Ways{s.adviseManualCleanup()}, s.adviseLeaving())
+	}
+	if len(s.devices) == 1 && s.devices[0].State == reconcile.StateError {
+		return s.adviseOnFailedCleanup()
+	}
+	return adviseStartingAgent("which cleans the device")
+}
+
+func (s site) adviseIdentification() (ways remedy.Ways) {
+	if len(s.devices) == 0 || s.isDrive() {
+		ways = remedy.Only(remedy.Do(remedy.ConfigureHost, "bind drives to the nvme driver, which shows their serial numbers"))
+	}
+	identify := remedy.Manage("device", "identify", s.name).WithNote("with an address or the word absent for each CURRENT")
+	for _, a := range s.host.Hardware.ListUnidentified() {
+		identify.Command = append(identify.Command, a.String()+"=CURRENT")
+	}
+	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.LocateDevices, "find out where the devices are"), identify)
+	return append(ways, way.WithWarning("a wrong answer gives a server another's device"))
+}
+
+// findAmbiguity returns the mismatch that must be settled before any command may act on the devices, or nil.
+func (s site) findAmbiguity() *hardware.Mismatch {
+	m := s.host.Hardware.FindMismatch(s.listFunctions()...)
+	if m == nil || m.Kind == hardware.Displaced || m.Kind == hardware.Uncleaned {
+		return nil
+	}
+	return m
+}
+
+func adviseStartingAgent(effect string) remedy.Ways {
+	return remedy.Only(remedy.Do(remedy.StartAgent, "start or restart the agent, "+effect))
+}

@@ -1,0 +1,97 @@
+package remedy
+
+import (
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
+)
+
+// Ways is a remedy. It lists alternatives, the least destructive first.
+type Ways []Way
+
+// Way is one sequence of steps.
+type Way struct {
+	If    Condition `json:"if,omitempty"`
+	Steps []Step    `json:"steps"`
+	// Warning names what the steps destroy or put at risk, apart from ErasesDrivesOf.
+	Warning string `json:"warning,omitempty"`
+	// ErasesDrivesOf lists the servers that lose the data on their NVMe drives.
+	ErasesDrivesOf []string `json:"erases_drives_of,omitempty"`
+}
+
+// Step is work by hand, a command, or a command whose output directs the work.
+type Step struct {
+	Task Task `json:"task,omitempty"`
+	// Command holds the program and its unquoted arguments.
+	Command []string `json:"command,omitempty"`
+	// Text describes the task, or says when and where to run the command.
+	Text string `json:"text,omitempty"`
+}
+
+// Do returns a step that needs no command.
+func Do(task Task, text string) Step { return Step{Task: task, Text: text} }
+
+// Run returns a step that runs a program.
+func Run(command ...string) Step { return Step{Command: command} }
+
+// Manage returns a step that runs cyborg-manage.
+func Manage(args ...string) Step { return Run(append([]string{"cyborg-manage"}, args...)...) }
+
+// WithNote returns the step with words that follow its command.
+func (s Step) WithNote(text string) Step {
+	s.Text = text
+	return s
+}
+
+// NewWay returns a way that has no warning.
+func NewWay(condition Condition, steps ...Step) Way { return Way{If: condition, Steps: steps} }
+
+// Only returns a remedy without alternatives.
+func Only(steps ...Step) Ways { return Ways{NewWay(Always, steps...)} }
+
+// WithWarning returns the way with a warning.
+func (w Way) WithWarning(text string) Way {
+	w.Warning = text
+	return w
+}
+
+// IsHarmless reports whether the way destroys and risks nothing.
+func (w Way) IsHarmless() bool { return w.Warning == "" && len(w.ErasesDrivesOf) == 0 }
+
+// String puts the command in backquotes, in a form that is safe to paste into a shell.
+func (s Step) String() string {
+	if len(s.Command) == 0 {
+		return s.Text
+	}
+	words := make([]string, len(s.Command))
+	for i, word := range s.Command {
+		words[i] = shellword.Quote(word)
+	}
+	return strings.TrimSpace("run `" + strings.Join(words, " ") + "` " + s.Text)
+}
+
+func (w Way) String() string {
+	steps := make([]string, len(w.Steps))
+	for i, step := range w.Steps {
+		steps[i] = step.String()
+	}
+	text := strings.Join(steps, ", then ")
+	if w.If != Always {
+		text = "if " + string(w.If) + ", " + text
+	}
+	if w.Warning != "" {
+		text += " (" + w.Warning + ")"
+	}
+	if len(w.ErasesDrivesOf) > 0 {
+		text += "; this erases the NVMe drives of server " + strings.Join(w.ErasesDrivesOf, " and ")
+	}
+	return text
+}
+
+func (ways Ways) String() string {
+	texts := make([]string, len(ways))
+	for i, w := range ways {
+		texts[i] = w.String()
+	}
+	return strings.Join(texts, "; or ")
+}

@@ -1,0 +1,62 @@
+package remedy
+
+// Task is a kind of work that no command does.
+type Task string
+
+// The physical tasks.
+const (
+	RestoreDevice Task = "restore_device" // make the same device work again in its place
+	FitDevice     Task = "fit_device"     // install a new device in the place of a failed one
+	ProvideSpare  Task = "provide_spare"  // like FitDevice, unless the host has a suitable free device
+	RemoveDevice  Task = "remove_device"  // take a broken device out, or exclude it
+	LocateDevices Task = "locate_devices" // find the current addresses of devices
+	CleanDevice   Task = "clean_device"   // clean a device without Cyborg
+)
+
+// The tasks on hosts and services.
+const (
+	ConfigureHost  Task = "configure_host"  // change a kernel driver, or a setting of the kernel or the firmware
+	CorrectRule    Task = "correct_rule"    // change the agent's configuration
+	RegroupSet     Task = "regroup_set"     // make a set's rule fit the members that remain
+	StartAgent     Task = "start_agent"     // make the agent run and reach the conductors
+	StopAgent      Task = "stop_agent"      // stop the agent of a machine that has the wrong name
+	RestoreService Task = "restore_service" // make Placement, Nova or the database work
+	RemoveCause    Task = "remove_cause"    // act on the cause that the problem or a log names
+	RemoveGuest    Task = "remove_guest"    // remove a guest's libvirt definition
+	AwaitHolders   Task = "await_holders"   // let the servers run until their owners end them
+	FollowAudit    Task = "follow_audit"    // run the commands that the step's audit prints
+)
+
+// Condition is a fact that only the operator can confirm. It completes a sentence that begins with "if".
+type Condition string
+
+// Always is the condition of a way that needs no confirmation.
+const Always Condition = ""
+
+// The conditions about devices.
+const (
+	DeviceIsGone            Condition = "the device is dead or gone for good"
+	DeviceIsSame            Condition = "it is the same card"
+	StateIsAcceptable       Condition = "you accept this state"
+	DataIsExpendable        Condition = "the data on the device may be destroyed"
+	DifferenceIsUnexplained Condition = "no server is being built and no reservation is intended"
+	OperationHasEnded       Condition = "the operation has ended on the host"
+)
+
+// The conditions about servers.
+const (
+	ServerIsOnHost     Condition = "Nova shows the server on this host"
+	ServerIsGone       Condition = "the server no longer exists"
+	ServerIsNotInError Condition = "Nova shows the server as ACTIVE or SHUTOFF"
+	ServerIsExpendable Condition = "the server is no longer needed"
+	GuestIsUnwanted    Condition = "the guest is unwanted"
+)
+
+// The conditions about hosts.
+const (
+	HostIsGone         Condition = "the host is decommissioned"
+	HostWasRenamed     Condition = "the other name is this host's former one"
+	AgentIsPython      Condition = "the agent is a Python agent and no card has moved"
+	MachineIsImpostor  Condition = "this machine has a copy of another host's configuration"
+	MachineRunsServers Condition = "this machine is the one that now runs the host's servers"
+)

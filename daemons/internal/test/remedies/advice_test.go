@@ -1,0 +1,68 @@
+package remedies_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+)
+
+// loseHeldGPU returns a server whose GPU is no longer reported.
+func (w *world) loseHeldGPU(keys string) *testcloud.Server {
+	w.addHost(describeGPUs(keys))
+	s := w.bootOnFirst()
+	w.reconfigure(selectGPUs(keys) + "exclude_list = " + first)
+	w.settle()
+	return s
+}
+
+func (w *world) wantShown(text string, want bool) {
+	w.Helper()
+	if shown := w.Manage("host", "show", "cn1").Stdout; strings.Contains(shown, text) != want {
+		w.Errorf("host show prints:\n%s\nwant %q in it: %t", shown, text, want)
+	}
+}
+
+func TestShelvingIsAdvisedOnlyWhereNovaAcceptsIt(t *testing.T) {
+	runWorld(t, func(w *world) {
+		s := w.loseHeldGPU("")
+		w.wantShown("or: run `openstack server shelve "+s.ID+"`", true)
+		for _, forbid := range []func(*testcloud.NovaServer){
+			func(n *testcloud.NovaServer) { n.Status = "ERROR" },
+			func(n *testcloud.NovaServer) { n.Flavor.ExtraSpecs = map[string]string{} },
+			func(n *testcloud.NovaServer) { n.Flavor.ExtraSpecs["hw:tpm_version"] = "2.0" },
+		} {
+			w.Nova.Update(s.ID, forbid)
+			w.wantShown("shelve", false)
+			w.wantShown("device replace", true)
+			s.RunOn(w.host)
+		}
+		w.NovaAPI.SetFault(testcloud.Always(testcloud.Hang))
+		w.wantShown(string(remedy.ServerIsNotInError)+", run `openstack server shelve", true)
+	})
+}
+
+func TestHolderOfANetworkFunctionIsNotAdvisedToShelveWithoutNova(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.loseHeldGPU(`, "physical_network": "physnet1"`)
+		w.NovaAPI.SetFault(testcloud.Always(testcloud.Refuse))
+		w.wantShown("server delete", true)
+		w.wantShown("shelve", false)
+	})
+}
+
+func TestRemedySaysWhoseDrivesItErases(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(testcloud.StandardHardware())
+		withDrive := w.boot(w.host.Provider(testcloud.GPU), w.host.Provider(testcloud.Drive))
+		without := w.boot(w.host.Provider(testcloud.GroupedGPU))
+		w.reconfigure(w.host.Hardware.Config + "[pci]\nexclude_list = " + testcloud.GPU + "," + testcloud.GroupedGPU)
+		w.settle()
+		const warning = "; this erases the NVMe drives of server "
+		w.wantShown("gives up all its devices)"+warning+withDrive.ID, true)
+		w.wantShown("cannot be undone)"+warning+withDrive.ID, true)
+		w.wantShown("server delete "+without.ID, true)
+		w.wantShown(warning+without.ID, false)
+	})
+}

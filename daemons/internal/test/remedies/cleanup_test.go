@@ -1,0 +1,139 @@
+package remedies_test
+
+import (
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+// bootOnDrive returns a server that has written to the host's only drive.
+func (w *world) bootOnDrive() *testcloud.Server {
+	w.addHost(testcloud.Drives(first))
+	s := w.bootOnFirst()
+	w.Must(w.host.Drives.Write(first, []byte(tenantData), 8192))
+	return s
+}
+
+func (w *world) plugUsedDrive() {
+	w.addHost(testcloud.Drives(second))
+	w.Must(w.host.Drives.Plug(first, nvmesim.Config{Serial: "USED 1", SanitizeBlock: true}))
+	w.Must(w.host.Drives.Write(first, []byte(tenantData), 0))
+}
+
+var cleanupScenarios = []scenario{
+	{"server gets its drive back", "erase_waiting drive", func(w *world) {
+		s := w.bootOnDrive()
+		w.Must(s.DeleteARQs())
+		w.confirm(remedy.ServerIsOnHost, remedy.DataIsExpendable, remedy.ServerIsExpendable)
+		w.expectStart(s, first)
+		w.expectData(first, true)
+	}},
+	{"erase is repeated", "erase_failed drive", func(w *world) {
+		w.failErase()
+		w.allow(remedy.RemoveCause, func() { w.host.Drives.Leave(first) })
+		w.expectFree(first)
+		w.expectData(first, false)
+	}},
+	{"drive is erased by hand", "erase_failed", func(w *world) {
+		w.failErase()
+		w.allow(remedy.CleanDevice, func() {
+			w.Must(w.host.Drives.Write(first, make([]byte, len(tenantData)), 8192))
+			w.host.Drives.Leave(first)
+		})
+		w.expectFree(first)
+	}},
+	{"replacement card is cleaned by hand", "address_changed", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		w.expectStart(w.bootOnFirst(), first)
+		w.refit("card1", "new")
+		w.allow(remedy.CleanDevice, func() { w.host.Memory.Write(first, "") })
+	}},
+	{"data is given up", "erase_waiting", func(w *world) {
+		s := w.bootOnDrive()
+		s.UndefineGuest()
+		w.Must(s.DeleteARQs())
+		w.Must(s.Allocate())
+		w.confirm(remedy.DataIsExpendable)
+		w.expectData(first, false)
+		w.checks = append(w.checks, s.Delete)
+	}},
+	{"last server is deleted", "erase_waiting", func(w *world) {
+		w.Must(w.bootOnDrive().DeleteARQs())
+		w.confirm(remedy.ServerIsExpendable)
+		w.expectData(first, false)
+	}},
+	{"allocation of a deleted server is removed", "erase_waiting", func(w *world) {
+		s := w.bootOnDrive()
+		s.UndefineGuest()
+		w.Must(s.DeleteARQs())
+		w.Nova.MarkDeleted(s.ID)
+		w.confirm(remedy.ServerIsGone)
+		w.expectFree(first)
+	}},
+	{"Nova returns", "erase_waiting", func(w *world) {
+		s := w.bootOnDrive()
+		w.Must(s.DeleteARQs())
+		w.NovaAPI.SetFault(testcloud.Always(testcloud.Refuse))
+		s.UndefineGuest()
+		w.Nova.MarkDeleted(s.ID)
+		w.Must(s.Allocate())
+		w.allow(remedy.RestoreService, func() { w.NovaAPI.SetFault(nil) })
+		w.expectFree(first)
+	}},
+	{"foreign guest is removed", "erase_waiting", func(w *world) {
+		s, foreign := w.bootOnDrive(), w.NewServer()
+		foreign.DefineGuestWith(w.host, first)
+		w.settle()
+		s.Delete()
+		w.allow(remedy.RemoveGuest, foreign.UndefineGuest)
+		w.expectFree(first)
+	}},
+	{"host releases the drive", "drive", func(w *world) {
+		s := w.bootOnDrive()
+		w.Must(w.host.Drives.Mount(first, "/mnt"))
+		s.Delete()
+		w.allow(remedy.RemoveCause, func() { w.host.Drives.Leave(first) })
+		w.expectFree(first)
+	}},
+	{"used drive is adopted", "drive", func(w *world) {
+		w.plugUsedDrive()
+		w.confirm(remedy.DataIsExpendable)
+		w.expectFree(first, second)
+		w.expectData(first, false)
+	}},
+	{"used drive is excluded", "drive", func(w *world) {
+		w.plugUsedDrive()
+		w.confirm(remedy.DataIsExpendable)
+		w.allow(remedy.CorrectRule, func() {
+			w.reconfigure("[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"address\": \"" + second + "\"}")
+		})
+		w.expectData(first, true)
+	}},
+	{"agent begins the erase", "erase_overdue", func(w *world) {
+		s := w.bootOnDrive()
+		w.host.StopAgent()
+		s.Delete()
+		w.Pass(time.Hour)
+		w.allow(remedy.StartAgent, w.host.StartAgent)
+		w.expectFree(first)
+	}},
+	{"agent resumes the cleanup", "operation_unknown", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		s := w.bootOnFirst()
+		w.host.StopAgent()
+		s.Delete()
+		w.Must(w.Store.BeginCleanup(w.Context(), w.host.Provider(first).Device().UUID, "attempt"))
+		w.allow(remedy.StartAgent, w.host.StartAgent)
+		w.expectFree(first, second, third)
+	}},
+}
+
+// failErase lets the host hold a released drive until its erase has failed.
+func (w *world) failErase() {
+	s := w.bootOnDrive()
+	w.Must(w.host.Drives.Mount(first, "/mnt"))
+	s.Delete()
+	w.Pass(time.Hour + time.Minute)
+}
