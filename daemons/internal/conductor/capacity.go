@@ -20,6 +20,7 @@ type Capacity interface {
 	SyncHost(ctx context.Context, host string, o capacity.Options) ([]reconcile.Capacity, error)
 	SyncDevice(ctx context.Context, device string, o capacity.Options) error
 	FollowRenames(ctx context.Context, host string) ([]capacity.PendingRename, error)
+	EmptyRetiredProviders(ctx context.Context, host string) ([]string, error)
 }
 
 // prepareReservation is the operation that reserves a device during its bind. This keeps the device unschedulable
@@ -71,4 +72,17 @@ func (m *Manager) syncReportedHost(ctx context.Context, host string) (isSteady b
 		m.operationsDue.Send()
 	}
 	return err == nil && capacity.IsSteady(capacities)
+}
+
+// emptyRetiredProviders empties the orphaned providers of retired devices, and removes their problems from a plan.
+func (m *Manager) emptyRetiredProviders(ctx context.Context, host string, plan *reconcile.Plan) {
+	isOrphan := func(p reconcile.Problem) bool { return p.Reason == reconcile.ReasonOrphan }
+	if !slices.ContainsFunc(plan.Problems, isOrphan) {
+		return
+	}
+	emptied, err := m.cfg.Capacity.EmptyRetiredProviders(ctx, host)
+	if err != nil {
+		m.log.WarnContext(ctx, "cannot empty the providers of retired devices; will retry", "host", host, "error", err)
+	}
+	plan.Problems = slices.DeleteFunc(plan.Problems, func(p reconcile.Problem) bool { return isOrphan(p) && slices.Contains(emptied, p.Deployable) })
 }

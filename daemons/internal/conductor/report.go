@@ -70,6 +70,7 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 		return reportResult{}, err
 	}
 	plan.Problems = delayed.explain(plan.Problems)
+	m.emptyRetiredProviders(ctx, host, &plan)
 	result := m.runner.ApplyThen(ctx, plan, durable)
 	result.Problems = delayed.explain(result.Problems) // the runner may have planned again
 	isSteady := m.syncReportedHost(ctx, host)

@@ -37,6 +37,7 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 	f.keepPresent()
 	f.keepAbsent()
 	f.parkUnregistered()
+	f.supersedeFormerCandidates()
 	f.addNewFunctions()
 	return Outcome{Register: f.buildRegister(r), Moves: f.moves, Mismatches: f.listMismatches(), Replaced: f.replaced, Superseded: f.superseded}
 }
@@ -49,6 +50,7 @@ func (f *follower) buildRegister(r Register) Register {
 	next.FullDigest = f.fullDigest
 	next.BootID = c.BootID
 	next.Functions = f.listRegistrations()
+	next.Retired = f.followRetired(r.Retired)
 	next.IsOutdated = f.isOutdated && f.needsOperator
 	next.InspectedBoots = f.record.listBoots(c.BootID)
 	changedAt := c.TakenAt

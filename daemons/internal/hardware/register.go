@@ -31,6 +31,10 @@ type Register struct {
 	// Renames lists the deployables whose providers and allocations have not followed a move yet.
 	Renames      []Rename     `json:"renames,omitempty"`
 	Renumberings Renumberings `json:"renumberings,omitempty"`
+	// Retired lists the functions whose devices a [Retirement] has deleted.
+	Retired []RetiredFunction `json:"retired,omitempty"`
+	// Vacated names the providers of the devices that were deleted outside a report. They must be empty while no device has them.
+	Vacated []string `json:"vacated,omitempty"`
 }
 
 // Registration is a function as it was last seen, with the best evidence that it has ever shown. Address is the one that

@@ -13,7 +13,7 @@ import (
 )
 
 const selectStatusChanges = "SELECT uuid, created_at, actor, `action`, subject, COALESCE(detail, '') AS detail FROM go_cyborg_audit_log" +
-	" WHERE `action` IN ('" + ActionDisable + "', '" + ActionEnable + "')"
+	" WHERE `action` IN ('" + ActionDisable + "', '" + ActionEnable + "', '" + ActionRetire + "')"
 
 // memberDetail matches the detail of an audit entry that disables or enables one member of a set. The attach handle
 // identifies the member, because it follows its card to a new address.
@@ -46,6 +46,9 @@ func (d disablement) isEmpty() bool { return len(d.parts) == 0 }
 
 // apply returns the state after an audit entry.
 func (d disablement) apply(e AuditEntry) disablement {
+	if e.Action == ActionRetire { // the next device at the address can have the same UUID
+		return disablement{}
+	}
 	part := parseDisabledPart(e.Detail)
 	isMember := part.handle != ""
 	isSame := func(p disabledPart) bool { return p.handle == part.handle }

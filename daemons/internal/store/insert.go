@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -18,7 +19,7 @@ const (
 	insertHandle     = "uuid, deployable_id, cpid_id, in_use, attach_type, attach_info, created_at"
 )
 
-// Insert creates unpublished devices and their child rows, and returns them with their ids. It uses twelve statements. A
+// Insert creates unpublished devices and their child rows, and returns them with their ids. It uses thirteen statements. A
 // value that the database rejects gives a [*reconcile.FieldError].
 //
 // The UUIDs are deterministic ([reconcile.DeviceUUID]). A second conductor that inserts the same devices therefore
@@ -29,22 +30,32 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 	}
 	var out []reconcile.Device
 	var replacements map[string]string // for the UUIDs that other devices have
+	var register hardware.Register
 	insert := func(t *tx) error {
 		out = prepareDevices(host, ds)
-		for i := range out {
-			out[i].UUID = orDefault(replacements[out[i].UUID], out[i].UUID)
-		}
 		state, err := t.lockHostState(ctx, host) // a concurrent drain or resume must see the new devices
 		if IgnoreNoExtensions(err) != nil {
 			return err
 		}
 		state.markSuspended(out)
+		var returns []hardware.Return
+		if returns, register, err = t.takeBackRetired(ctx, host, out); err != nil {
+			return err
+		}
+		for i := range out {
+			out[i].UUID = orDefault(replacements[out[i].UUID], out[i].UUID)
+		}
+		for i, back := range returns {
+			if err := t.disableReturned(ctx, &out[i], back); err != nil {
+				return err
+			}
+		}
 		return t.insertDevices(ctx, host, out)
 	}
 	err := s.write(ctx, "Insert", insert)
 	if isKind(err, Duplicate) {
 		readErr := s.read(ctx, "Insert", func(t *tx) (err error) {
-			replacements, err = t.replaceTakenUUIDs(ctx, host, out)
+			replacements, err = t.replaceTakenUUIDs(ctx, host, out, &register)
 			return err
 		})
 		if readErr == nil && len(replacements) > 0 {

@@ -56,7 +56,11 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 		}
 		outcome = register.Follow(census, inventory.Devices, former.WithoutDispute())
 		outcome.DateDefinitions(census)
-		if err := t.moveDevices(ctx, host, inventory.Devices, register, &outcome); err != nil {
+		devices, err := t.removePhantoms(ctx, inventory.Devices, &outcome)
+		if err != nil {
+			return err
+		}
+		if err := t.moveDevices(ctx, host, devices, register, &outcome); err != nil {
 			return err
 		}
 		if err := t.saveMismatches(ctx, host, former, outcome); err != nil {

@@ -93,7 +93,7 @@ func (s *Store) HasNewerCensus(ctx context.Context, from, to string) (isNewer bo
 
 // replaceTakenUUIDs returns a replacement for each UUID of the new devices that another device has. This happens when a
 // machine gets the former name of a renamed host, and when a card gets the former address of a device that has moved.
-func (t *tx) replaceTakenUUIDs(ctx context.Context, host string, devices []reconcile.Device) (map[string]string, error) {
+func (t *tx) replaceTakenUUIDs(ctx context.Context, host string, devices []reconcile.Device, register *hardware.Register) (map[string]string, error) {
 	replacements := map[string]string{}
 	unchecked := map[string]*reconcile.Device{} // by proposed UUID
 	for i := range devices {
@@ -116,8 +116,8 @@ func (t *tx) replaceTakenUUIDs(ctx context.Context, host string, devices []recon
 			reported, _ := hardware.ParseAddress(d.ControlPath.Info)
 			isOtherHost := !strings.EqualFold(r.Hostname, host) // MySQL matches host names case-insensitively
 			if isOtherHost || (hasAddress && stored != reported) {
-				replacements[d.UUID] = deriveUUID(r.UUID)
-				next[deriveUUID(r.UUID)] = d
+				replacements[d.UUID] = avoidReservedUUID(deriveUUID(r.UUID), register)
+				next[replacements[d.UUID]] = d
 			}
 		}
 		unchecked = next

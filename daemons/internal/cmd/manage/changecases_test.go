@@ -82,6 +82,13 @@ func listDeviceCases() []changeCase {
 			c.report(1)
 			return c.host.Card(0).Device().UUID
 		}},
+		{command: "device retire", prepare: func(c cloud) string {
+			c.report(2)
+			device := c.host.Card(1).Device().UUID
+			c.Must(c.Client.DisableDevice(c.Context(), device))
+			c.report(1)
+			return device
+		}},
 		{command: "device enable", prepare: func(c cloud) string {
 			c.report(1)
 			device := c.host.Card(0).Device().UUID

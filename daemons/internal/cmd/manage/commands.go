@@ -58,6 +58,7 @@ func (t Tool) RootCommand() cli.Command {
 			t.deviceMarkCleanCommand(),
 			t.deviceAcknowledgeCommand(),
 			t.deviceIdentifyCommand(),
+			t.deviceRetireCommand(),
 		}},
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostListCommand(),

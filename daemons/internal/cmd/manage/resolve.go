@@ -41,6 +41,13 @@ func (e *noDeviceError) Error() string {
 	return fmt.Sprintf("host %q has no device at %s; see %s device list", e.host, e.address, Program)
 }
 
+// unknownDeviceError means that no device has a UUID.
+type unknownDeviceError struct{ uuid string }
+
+func (e *unknownDeviceError) Error() string {
+	return fmt.Sprintf("unknown device %s; see %s device list -o wide", e.uuid, Program)
+}
+
 // resolveDevices resolves the command's arguments.
 func (s *session) resolveDevices(ctx context.Context) (selection, error) {
 	return s.resolve(ctx, s.Args...)
@@ -68,7 +75,7 @@ func (s *session) resolve(ctx context.Context, words ...string) (selection, erro
 	}
 	d, host, err := s.store.Device(ctx, id.String())
 	if _, isUnknown := errors.AsType[*arq.NotFoundError](err); isUnknown {
-		return selection{}, fmt.Errorf("unknown device %s; see %s device list -o wide", id, Program)
+		return selection{}, &unknownDeviceError{id.String()}
 	}
 	if err != nil {
 		return selection{}, err

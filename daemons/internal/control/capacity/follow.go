@@ -232,8 +232,7 @@ func (r *renaming) emptyVacated(ctx context.Context) error {
 		if p != nil || !exists || isStillAllocated {
 			continue
 		}
-		empty := reconcile.ProviderState{UUID: uuid, Name: provider.Name, Parent: r.tree.Root, Generation: provider.Generation, Known: true, ClearTraits: true}
-		_, err := r.cfg.Placement.Reserve(ctx, empty)
+		_, err := r.cfg.Placement.Reserve(ctx, newEmptyState(provider, r.tree.Root))
 		// A leftover allocation keeps the provider, which is reserved and which the audit shows.
 		if _, isInUse := errors.AsType[*reconcile.InUseError](err); err != nil && !isInUse {
 			return err

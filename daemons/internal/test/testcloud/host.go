@@ -44,6 +44,8 @@ type Host struct {
 	periods periodLog
 	cancel  func()
 	running sync.WaitGroup
+
+	deadCards []*deadCard
 }
 
 // AddHost creates a host as [Cloud.NewHost] does and starts its agent. It returns when all devices are published and
@@ -97,6 +99,9 @@ func (h *Host) writeTree() {
 	c.Must(os.RemoveAll(h.Sysfs))
 	c.Must(recorded.Merge(tree, recorded.Tree{"pci.ids": {Content: []byte(pciIDs)}}, h.Hardware.Files).Expand(h.Sysfs))
 	h.writeVFIOGroups()
+	for _, card := range h.deadCards {
+		h.applyFailure(card)
+	}
 }
 
 // Reboot stops the agent and restarts the host with the PCI tree of h.Hardware. Guests stop, and mediated devices are gone.
@@ -122,6 +127,7 @@ func (h *Host) Renumber(buses map[string]string) {
 	}
 	h.Hardware.Devices = renumber(h.Hardware.Devices)
 	h.Hardware.Files = files
+	h.renumberDeadCards(renumber)
 	h.Reboot()
 	h.Memory.move(renumber)
 

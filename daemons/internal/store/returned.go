@@ -1,0 +1,84 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// The reasons why a new device is disabled.
+const (
+	reasonWasDisabled  = "it was disabled before device retire removed its device"
+	reasonLacksCleanup = "it has not been cleaned since device retire removed its device; give its rule a cleanup_command, or clean it yourself"
+)
+
+// takeBackRetired gives new devices the UUIDs that retirements demand. It returns what else applies to each device, and
+// the register. The caller has locked the host's state, which excludes a retirement.
+func (t *tx) takeBackRetired(ctx context.Context, host string, devices []reconcile.Device) (returns []hardware.Return, register hardware.Register, err error) {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return nil, register, err
+	}
+	if register, err = t.readRegister(ctx, host); err != nil || len(register.Retired) == 0 {
+		return nil, register, err
+	}
+	if _, register, err = t.lockRegister(ctx, host); err != nil {
+		return nil, register, err
+	}
+	for i := range devices {
+		d := &devices[i]
+		back := register.TakeBack(d)
+		d.UUID = orDefault(back.Device, avoidReservedUUID(d.UUID, &register))
+		returns = append(returns, back)
+	}
+	return returns, register, t.saveRegister(ctx, host, register)
+}
+
+// avoidReservedUUID returns id or, if that belongs to a retired drive, a derived UUID.
+func avoidReservedUUID(id string, register *hardware.Register) string {
+	for register.ReservesUUID(id) {
+		id = deriveUUID(id)
+	}
+	return id
+}
+
+// disableReturned disables a device that is about to be inserted, if its return demands that, and records the reason.
+func (t *tx) disableReturned(ctx context.Context, d *reconcile.Device, back hardware.Return) error {
+	entry := AuditEntry{ID: uuid.NewString(), Actor: "cyborg-conductor", Action: ActionDisable, Subject: d.UUID}
+	var members []reconcile.Handle
+	switch {
+	case back.Disabled != nil && back.LacksCleanup:
+		entry.Detail = reasonWasDisabled + ", and " + reasonLacksCleanup
+	case back.LacksCleanup:
+		entry.Detail = reasonLacksCleanup
+	case back.Disabled != nil:
+		entry.Detail = reasonWasDisabled
+		members = listMemberHandles(d, back.Disabled)
+	default:
+		return nil
+	}
+	d.Status = reconcile.StatusMaintaining
+	d.Suspended = true // the only field of an inserted device that makes its report reserve the new providers
+	for _, e := range splitByMember(entry, members) {
+		if err := t.appendAudit(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listMemberHandles returns the attach handles of the given members of a set, and nil for any other device.
+func listMemberHandles(d *reconcile.Device, members []hardware.Address) (handles []reconcile.Handle) {
+	if !d.IsSet() {
+		return nil
+	}
+	for _, h := range d.Deployables[0].Handles {
+		if a, ok := hardware.ParseAddress(h.Info); ok && slices.Contains(members, a) {
+			handles = append(handles, h)
+		}
+	}
+	return handles
+}
