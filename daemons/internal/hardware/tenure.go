@@ -61,6 +61,8 @@ type Claim struct {
 	IsNameUnused bool
 	// IsHolderSilent means that the holder has stopped reporting, and that no outage explains it.
 	IsHolderSilent bool
+	// IsHolderOverdue is like IsHolderSilent, but an outage or a restored database may explain the silence.
+	IsHolderOverdue bool
 	// ShowsSerial is the result of [Register.RecognizesAny].
 	ShowsSerial bool
 	// IsHostInUse means that a device is held or uncleaned, or that a guest has one without an ARQ.
@@ -90,7 +92,7 @@ func (r Ruling) Admits() bool {
 //
 //   - A machine that is alone is never refused, whether it reboots or its evidence comes and goes.
 //   - A machine that shows another board gets the name only from a silent holder, and only if it shows a recorded serial number
-//     or the host is not in use.
+//     or the host is not in use. An overdue holder yields only to a board that shows such a number and is no rival's.
 //   - Two running machines never take turns. Once a superseded boot reports afresh, neither is admitted until a hand-over,
 //     and all cleanups since its term are void.
 //   - A message that was sent before the holder's term changes nothing.
@@ -102,6 +104,7 @@ func (t Tenure) Decide(c Claim) Ruling {
 	mayBeSameBoot := lacksBootID && !isOtherMachine && !isSuperseded
 	isHolder := t.Holder.isSameBoot(c.Machine) || mayBeSameBoot
 	maySucceed := c.ShowsSerial || !c.IsHostInUse
+	isNewMainboard := c.ShowsSerial && !t.mayBeRival(c.Machine.Board)
 	switch {
 	case c.IsNameUnused:
 		return RulingFirst
@@ -115,7 +118,7 @@ func (t Tenure) Decide(c Claim) Ruling {
 		return RulingRefusal
 	case !isOtherMachine:
 		return RulingReboot
-	case c.IsHolderSilent && maySucceed:
+	case c.IsHolderSilent && maySucceed, c.IsHolderOverdue && isNewMainboard:
 		return RulingTakeover
 	}
 	return RulingRefusal
@@ -196,6 +199,11 @@ func (t Term) next(now time.Time, token string) Term {
 
 func (t Tenure) findRival(m Machine) int {
 	return slices.IndexFunc(t.Rivals, func(r Rival) bool { return r.Machine.isSameBoot(m) })
+}
+
+// mayBeRival also recognizes a rival that has rebooted.
+func (t Tenure) mayBeRival(b Board) bool {
+	return slices.ContainsFunc(t.Rivals, func(r Rival) bool { return !r.Machine.differsFrom(b) })
 }
 
 func (t Tenure) findSuperseded(m Machine) int {

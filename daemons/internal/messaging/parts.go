@@ -44,6 +44,8 @@ type Service struct {
 	Logger   *slog.Logger  // nil discards
 	Metrics  *Metrics      // nil disables metrics
 	Ready    func(up bool) // called when the server starts or stops consuming; may be nil
+	// Interceptors run around each call, inside those of Metrics.
+	Interceptors []rpc.Interceptor
 }
 
 // NewServer returns the RPC server for s.
@@ -67,7 +69,7 @@ func serverConfig(cfg *config.Config, t rpc.Transport, s Service) rpc.ServerConf
 	return rpc.ServerConfig{
 		Target: rpc.Target{Topic: s.Topic, Server: cmp.Or(s.Name, cfg.String("DEFAULT", "host"))}, Endpoints: endpoints,
 		Serializer: s.Wire, Exceptions: cyborgrpc.Exceptions(), Logger: s.Logger, Ready: s.Ready,
-		Observe: s.Metrics.Observe, Interceptors: s.Metrics.Server(endpoints...),
+		Observe: s.Metrics.Observe, Interceptors: append(s.Metrics.Server(endpoints...), s.Interceptors...),
 		Workers: int(cfg.Int("DEFAULT", "executor_thread_pool_size")), Drain: drain, ReplyRetry: replyRetry,
 	}
 }

@@ -50,8 +50,6 @@ func (s *Store) HostFact(ctx context.Context, host, kind string) (string, error)
 			fact = true
 		case hardware.FactCensus:
 			fact, err = t.readCensusResult(ctx, host)
-		case hardware.FactMachine: // the conductor has admitted the caller
-			fact = true
 		case hardware.FactSets:
 			fact, err = t.hasExtensions(ctx) // a bind of a set locks the host's topology
 		case cyborg.FactHandles:

@@ -98,16 +98,22 @@ func (t *tx) admitMachine(ctx context.Context, sender hardware.Sender, silence t
 	if err != nil {
 		return Admission{}, err
 	}
+	isOverdue, err := t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_hosts WHERE hostname = ? AND "+t.s.d.isSilent(silence), h.name)
+	if err != nil {
+		return Admission{}, err
+	}
 	now := t.s.now().UTC()
+	hadTimeToReport := now.Sub(h.tenure.Term.Since) >= silence // a new holder's host is stale until it reports
 	hasHeldDevice := slices.ContainsFunc(inventory.Devices, func(d reconcile.Device) bool { return d.Held() })
 	mayHaveGuest := len(h.record.Guests) > 0 || h.record.Damage != ""
 	ruling := h.tenure.Decide(hardware.Claim{
-		Machine:        sender.Machine,
-		Token:          sender.Token,
-		IsNameUnused:   len(inventory.Devices) == 0 && state.Host == "",
-		IsHolderSilent: state.IsStale() && now.Sub(h.tenure.Term.Since) >= silence, // a new holder's host is stale until it reports
-		ShowsSerial:    h.register.RecognizesAny(sender.Serials, inventory.Devices),
-		IsHostInUse:    hasHeldDevice || mayHaveGuest,
+		Machine:         sender.Machine,
+		Token:           sender.Token,
+		IsNameUnused:    len(inventory.Devices) == 0 && state.Host == "",
+		IsHolderSilent:  state.IsStale() && hadTimeToReport,
+		IsHolderOverdue: isOverdue && hadTimeToReport,
+		ShowsSerial:     h.register.RecognizesAny(sender.Serials, inventory.Devices),
+		IsHostInUse:     hasHeldDevice || mayHaveGuest,
 	})
 	a := Admission{Ruling: ruling, Former: h.tenure, Next: h.tenure.Apply(ruling, sender.Machine, now, rand.Text())}
 	switch {

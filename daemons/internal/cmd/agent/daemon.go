@@ -181,6 +181,7 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	servers, err := newServers(p, bus, gate, names, messaging.Service{
 		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: cyborgrpc.NewWire(registry),
 		Logger: p.Logger.Named("cyborg.agent"), Metrics: measured,
+		Interceptors: []rpc.Interceptor{guardSecondName(names[0], conductor.HostFacts(), log)},
 	})
 	if err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func TestPreviewReport(t *testing.T) {
 }
 
 // serve serves ep as the agent of host h on a new bus, and returns a client for it.
-func serve(t *testing.T, ep *rpc.Endpoint) *cyborgrpc.AgentAPI {
+func serve(t *testing.T, ep *rpc.Endpoint, interceptors ...rpc.Interceptor) *cyborgrpc.AgentAPI {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -71,7 +71,7 @@ func serve(t *testing.T, ep *rpc.Endpoint) *cyborgrpc.AgentAPI {
 	bus, wire := memory.New(), cyborgrpc.NewWire(registry)
 	up := make(chan struct{})
 	server, err := rpc.NewServer(bus, rpc.ServerConfig{
-		Target: rpc.Target{Topic: cyborgrpc.AgentTopic, Server: "h"}, Endpoints: []*rpc.Endpoint{ep},
+		Target: rpc.Target{Topic: cyborgrpc.AgentTopic, Server: "h"}, Endpoints: []*rpc.Endpoint{ep}, Interceptors: interceptors,
 		Serializer: wire, Exceptions: cyborgrpc.Exceptions(), Ready: func(ready bool) {
 			if ready {
 				close(up)

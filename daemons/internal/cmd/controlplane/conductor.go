@@ -3,6 +3,7 @@ package controlplane
 import (
 	"context"
 	"encoding/json"
+	"strconv"
 	"sync"
 	"time"
 
@@ -90,9 +91,8 @@ func (s gatedStore) HostFact(ctx context.Context, host, kind string) (string, er
 		return "", err
 	}
 	if kind == hardware.FactMachine {
-		if err := s.hosts.Admit(ctx, sender); err != nil {
-			return "", err
-		}
+		isOwn, err := s.hosts.CheckName(ctx, sender, host)
+		return strconv.FormatBool(isOwn), err
 	}
 	if kind != hardware.FactCheckIn {
 		return s.Store.HostFact(ctx, host, kind)

@@ -47,6 +47,20 @@ func (m *Monitor) Admit(ctx context.Context, sender *hardware.Sender) error {
 	return refusal
 }
 
+// CheckName answers [hardware.FactMachine]. A name is another host's if it has reported, and so has the sender under a different one.
+func (m *Monitor) CheckName(ctx context.Context, sender *hardware.Sender, name string) (isOwn bool, err error) {
+	if err := m.Admit(ctx, sender); err != nil {
+		return false, err
+	}
+	if sender == nil || sender.Host == name {
+		return true, nil
+	}
+	own, ownErr := m.cfg.Store.HostState(ctx, sender.Host)
+	named, namedErr := m.cfg.Store.HostState(ctx, name)
+	areTwoHosts := own.Host != "" && named.Host != "" && own.Host != named.Host
+	return !areTwoHosts, store.IgnoreNoExtensions(cmp.Or(ownErr, namedErr))
+}
+
 // reserveDisputedHost updates Placement, which no report does during a dispute.
 func (m *Monitor) reserveDisputedHost(ctx context.Context, host string) {
 	mayBeVoided := func(d *reconcile.Device) bool { return d.State == reconcile.StatePendingCleaning }

@@ -213,6 +213,51 @@ func TestNewMainboardWithARecordedCardTakesOverASilentHost(t *testing.T) {
 	})
 }
 
+func TestNewMainboardIsAdmittedAtOnceAfterARestore(t *testing.T) {
+	runMachine(t, describeMachine("x", "1b serial=1"), func(b bay) {
+		server := b.Boot(b.at("1b"))
+		restore := b.Backup()
+		b.host.StopAgent()
+		b.Pass(untilStale)
+		second := b.startNamesake(describeMachine("y", "2b serial=1"))
+		restore()
+		b.Conductor.Restart()
+		second.host.AwaitPeriod()
+		second.wantMachineAdmitted()
+		b.wantStart(server, onBus("2b"))
+	})
+}
+
+func TestRefusedMachineWithAnEqualSerialNumberGainsNothingFromAnOutage(t *testing.T) {
+	runMachine(t, describeMachine("x", "1b serial=1"), func(b bay) {
+		second := b.startNamesake(describeMachine("y", "2b serial=1"))
+		second.host.StopAgent()
+		b.host.StopAgent()
+		b.Conductor.Stop()
+		b.Pass(untilStale)
+		b.Conductor.Restart()
+		second.bootAs("later")
+		second.wantMachineRefused()
+		b.host.StartAgent()
+		b.Pass(time.Second)
+		b.wantMachineAdmitted()
+	})
+}
+
+func TestConductorTellsAMachineWhichNameIsAnotherHosts(t *testing.T) {
+	runMachine(t, describeMachine("x", "1b"), func(b bay) {
+		bay{b.Cloud, b.NewHost("compute-2", describeMachine("y", "1b"))}.bootAs("second")
+		ctx, _, o := b.connectAs(hardware.Machine{BootID: "first"})
+		for name, want := range map[string]string{"compute-1": "true", "alias": "true", "compute-2": "false"} {
+			got, err := o.HostFact.Read(ctx, name, hardware.FactMachine)
+			b.Must(err)
+			if got != want {
+				b.Errorf("the name %s is that of compute-1: %s, want %s", name, got, want)
+			}
+		}
+	})
+}
+
 func TestAnyMachineTakesOverASilentIdleHostAndKeepsIt(t *testing.T) {
 	runMachine(t, describeMachine("x", "1b"), func(b bay) {
 		b.host.BusDown.Store(true)
