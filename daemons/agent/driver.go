@@ -29,7 +29,8 @@ type Driver interface {
 	// Name is the driver's name in [agent] enabled_drivers.
 	Name() string
 	// InitHost validates the driver's configuration and returns its requirements on the conductor. It runs before any
-	// discovery or RPC. It must return a *[ConfigError] for an invalid configuration.
+	// discovery or RPC. It must return a *[ConfigError] for an invalid configuration. Any other error, such as a missing
+	// card, may come from a renumbering, so the agent tells the conductor which functions have moved before it ends.
 	InitHost(ctx context.Context, conductor Caps) (Needs, error)
 	// Discover lists the host's devices. If the host cannot be read, Discover must return an error, not an empty list.
 	// If only one card is bad, Discover should list that card as a [FaultyDevice].

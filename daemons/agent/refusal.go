@@ -20,16 +20,17 @@ const (
 	maxNamedChanges = 8
 )
 
-func isCausedByHost(err error) bool {
-	_, ok := errors.AsType[*hardware.RefusalError](err)
-	return ok
+// isInConfig reports whether an error of [Driver.InitHost] is independent of the host's devices.
+func isInConfig(err error) bool {
+	_, isConfigError := errors.AsType[*ConfigError](err)
+	_, isCausedByHost := errors.AsType[*hardware.RefusalError](err)
+	return isConfigError && !isCausedByHost
 }
 
 // refuseStart joins the problems that the drivers found at startup. Unless one is in the configuration itself, it first sends
 // the census, because the host's stopped servers can start without the agent.
 func (a *Agent) refuseStart(ctx context.Context, problems []error) error {
 	refusal := errors.Join(problems...)
-	isInConfig := func(err error) bool { return !isCausedByHost(err) }
 	if refusal == nil || slices.ContainsFunc(problems, isInConfig) {
 		return refusal
 	}
@@ -48,6 +49,10 @@ func (a *Agent) sendLastCensus(ctx context.Context) error {
 		return bus.err
 	}
 	scan := func() busScan { return bus }
+	if a.needsRecognition(scan) && !a.searchBus(ctx, bus.present, &storedState{agent: a, period: &period{}}, nil) {
+		return errors.New("no stored device was recognized on the PCI bus")
+	}
+	a.isHostReal.Store(true)
 	if err := a.sendCensus(ctx, scan); err != nil {
 		return err
 	}

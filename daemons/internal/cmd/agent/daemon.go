@@ -85,7 +85,7 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
 	v.Check = func(cfg *config.Config) error { return checkConfig(cfg, d.DriverHost(nil)) }
 	v.CheckText = func(cfg *config.Config) error {
-		return errors.Join(slices.DeleteFunc(listStartupErrors(cfg, d.DriverHost(nil)), isCausedByHost)...)
+		return JoinTextErrors(listStartupErrors(cfg, d.DriverHost(nil)))
 	}
 	v.Refuse = d.refuse
 	v.Advise = d.logWarnings
@@ -108,6 +108,9 @@ func listStartupErrors(cfg *config.Config, host drivers.Host) []error {
 	problems := []error{messaging.Check(cfg), err}
 	for _, driver := range made {
 		if _, err := driver.InitHost(context.Background(), staticCaps{limits.Conductor}); err != nil {
+			if !isConfigError(err) {
+				err = &hardware.RefusalError{Err: err}
+			}
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
 		// Selecting a forbidden device is fatal at startup. Other discovery errors are retried, so ignore them here.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
@@ -21,6 +22,11 @@ const refusalCloseWait = 2 * time.Second
 func isCausedByHost(err error) bool {
 	_, ok := errors.AsType[*hardware.RefusalError](err)
 	return ok
+}
+
+// JoinTextErrors joins those startup errors that no renumbering can cause.
+func JoinTextErrors(problems []error) error {
+	return errors.Join(slices.DeleteFunc(slices.Clone(problems), isCausedByHost)...)
 }
 
 // refuse runs an agent that only sends its census, and returns the refusal with the moves that explain it. That agent consumes

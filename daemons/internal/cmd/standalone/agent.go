@@ -31,6 +31,8 @@ type AgentConfig struct {
 	Registry prometheus.Registerer
 	// Host, if not nil, modifies the drivers' view of the machine.
 	Host func(drivers.Host) drivers.Host
+
+	refusal error // as in [agentcmd.Assembly]
 }
 
 // RunAgent runs an agent until ctx ends or its startup fails. It waits until [Services.Run] has started the conductor.
@@ -41,7 +43,7 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) error {
 	}
 	return agentcmd.Daemon{Sysfs: a.Sysfs}.RunEmbedded(ctx, agentcmd.Embedding{
 		Assembly: agentcmd.Assembly{
-			Config: a.Config, Options: s.driverOptions(a.Config), Registry: a.Registry, WrapHost: a.Host,
+			Config: a.Config, Options: s.driverOptions(a.Config), Registry: a.Registry, WrapHost: a.Host, Refusal: a.refusal,
 			Agent: agent.Config{Interval: a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log},
 		},
 		Bus: cmp.Or[rpc.Transport](a.Transport, s.bus), Metrics: s.cfg.Metrics, WrapInventory: s.cfg.Hooks.Inventory,

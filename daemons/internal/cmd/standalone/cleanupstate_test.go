@@ -20,6 +20,12 @@ const (
 func serveUntilReady(t *testing.T, statePath, stateDir string) (code int, log string) {
 	t.Helper()
 	sysfs, file := writeHost(t, cleanedPCI+"[DEFAULT]\nstate_path = "+statePath+"\n")
+	return runUntilReady(t, file, sysfs, stateDir)
+}
+
+// runUntilReady runs the program until it fails or its agent is ready.
+func runUntilReady(t *testing.T, file, sysfs, stateDir string) (code int, log string) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	stderr := &testutil.Buffer{}

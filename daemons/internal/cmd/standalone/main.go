@@ -16,6 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
@@ -62,6 +63,8 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 	assumed, f.assumed = f.defaultConfig(ctx, call)
 	return service.Invocation{
 		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.checkConfig, Judge: deployment.Standalone,
+		CheckText: func(cfg *config.Config) error { return agentcmd.JoinTextErrors(f.listStartupErrors(cfg)) },
+		Refuse:    f.refuse,
 		Advise: func(cfg *config.Config, log *slog.Logger) {
 			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), hostOf(f.sysfs, log))
 		},
@@ -72,21 +75,26 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 // checkConfig reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
 // writes nothing.
 func (f serveFlags) checkConfig(cfg *config.Config) error {
+	return errors.Join(f.listStartupErrors(cfg)...)
+}
+
+// listStartupErrors returns the errors of checkConfig one by one. Some may be nil.
+func (f serveFlags) listStartupErrors(cfg *config.Config) []error {
 	host := hostOf(f.sysfs, nil)
-	made, problem := drivers.Load(optionsOf(cfg, f.stateDir), host)
-	_, err := api.Settings(cfg)
-	_, limits := messaging.Limits(cfg)
-	problem = errors.Join(problem, err, limits)
+	made, driversErr := drivers.Load(optionsOf(cfg, f.stateDir), host)
+	_, settingsErr := api.Settings(cfg)
+	_, limitsErr := messaging.Limits(cfg)
+	problems := []error{driversErr, settingsErr, limitsErr}
 	if _, _, err := host.PCI.Scan(); err != nil {
-		return errors.Join(problem, fmt.Errorf("%w; name the root of a PCI tree with --sysfs", err))
+		return append(problems, fmt.Errorf("%w; name the root of a PCI tree with --sysfs", err))
 	}
 	for _, d := range made {
 		_, err := d.Discover(context.Background())
 		if _, noRules := errors.AsType[*agent.NoRulesError](err); err != nil && !noRules {
-			problem = errors.Join(problem, fmt.Errorf("%s: %w", d.Name(), err))
+			problems = append(problems, &hardware.RefusalError{Err: fmt.Errorf("%s: %w", d.Name(), err)})
 		}
 	}
-	return problem
+	return problems
 }
 
 // start builds the parts of the process: the services, and an agent on this host.

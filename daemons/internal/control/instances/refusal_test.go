@@ -1,12 +1,18 @@
 package instances_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/rpc"
 )
 
 func selectBuses(keys string, buses ...string) string {
@@ -182,6 +188,55 @@ func TestManagedCannotChangeTogetherWithTheSetOfAHeldCard(t *testing.T) {
 				b.host.StartAgent()
 				b.Pass(3 * time.Minute)
 				b.wantProblem()
+			})
+		})
+	}
+}
+
+// cardlessDriver is a custom driver that misses its card at startup.
+type cardlessDriver struct{}
+
+func (cardlessDriver) Name() string { return "custom_driver" }
+
+func (cardlessDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
+	return agent.Needs{}, errors.New("no card at " + onBus("1b"))
+}
+
+func (cardlessDriver) Discover(context.Context) ([]*cyborg.DriverDevice, error) { return nil, nil }
+
+func (b bay) runCardlessDaemon() string {
+	b.host.Hardware.Config += "[agent]\nenabled_drivers = pci_driver,custom_driver\n"
+	b.host.Hardware.Drivers = map[string]drivers.Factory{
+		"custom_driver": func(drivers.Options, drivers.Host) (agent.Driver, error) { return cardlessDriver{}, nil },
+	}
+	return b.host.RunRefusingDaemon()
+}
+
+func (b bay) runCardlessLibraryAgent() string {
+	conductor, err := agent.Connect(b.Bus, agent.ConnectConfig{})
+	b.Must(err)
+	defer func() { b.Must(conductor.Close(b.Context())) }()
+	runner, err := agent.New(agent.Config{
+		Hostname: b.host.Name, Conductor: conductor, Inventory: conductor.Inventory(), Sysfs: b.host.Sysfs, Drivers: []agent.Driver{cardlessDriver{}},
+	})
+	b.Must(err)
+	return fmt.Sprint(runner.Run(rpc.WithRequest(b.Context(), rpc.AdminContext())))
+}
+
+func TestCustomDriverThatMissesItsCardEndsTheAgentAfterItsCensus(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(bay) string{"daemon": bay.runCardlessDaemon, "library": bay.runCardlessLibraryAgent} {
+		t.Run(name, func(t *testing.T) {
+			runGPUs(t, []string{"1b slot=1", "2b slot=2"}, func(b bay) {
+				server := b.Boot(b.at("2b"))
+				b.host.Renumber(map[string]string{"1b": "2b", "2b": "3b"})
+				b.wantMessage(start(b), "no card at", "moved 0000:1b:00.0 to 0000:2b:00.0")
+				b.wantAttached(server, "3b")
+
+				b.host.Hardware.Config = allGPUs
+				b.host.StartAgent()
+				b.Pass(2 * time.Minute)
+				b.wantStart(server, onBus("3b"))
 			})
 		})
 	}

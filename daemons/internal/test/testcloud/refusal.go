@@ -33,6 +33,7 @@ func (h *Host) RunRefusingDaemon(args ...string) string {
 	c.Must(os.WriteFile(file, []byte(h.formatConfig()), 0o600))
 	var output strings.Builder
 	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, OpenBus: c.Tool().OpenBus}
+	daemon.Custom = h.Hardware.Drivers
 	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &output, Stderr: &output}
 	if code := daemon.Main(c.Context(), v); code != 1 {
 		c.Fatalf("the agent of %s exits with %d, want 1: %s", h.Name, code, &output)
