@@ -3,6 +3,7 @@ package conductor
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -11,6 +12,7 @@ import (
 
 // HostNames moves the rows of a host whose root provider was renamed.
 type HostNames interface {
+	HasDevices(ctx context.Context, host string) (bool, error)
 	RenameHost(ctx context.Context, from, to string) error
 	// HasNewerCensus reports whether a census was stored under the new name that the former name lacks.
 	HasNewerCensus(ctx context.Context, from, to string) (bool, error)
@@ -19,16 +21,28 @@ type HostNames interface {
 // FollowHostRename gives a host without devices those of its former name. It must precede a census, which moves only the
 // devices that are stored under the name of its sender.
 func (m *Manager) FollowHostRename(ctx context.Context, host string) error {
-	have, err := m.cfg.Store.Inventory(ctx, host)
-	if err != nil || len(have.Devices) > 0 {
+	hasDevices, err := m.cfg.Store.HasDevices(ctx, host)
+	if err != nil || hasDevices {
 		return err
 	}
-	plan, err := m.runner.Plan(ctx, host, nil)
+	plan, err := m.planRename(ctx, host)
 	if err != nil {
 		m.log.DebugContext(ctx, "cannot look up the former name of a host; leaving it to the report", "host", host, "error", err)
 		return nil
 	}
 	return m.renameHost(ctx, &plan)
+}
+
+// planRename reads no rows for a new host, which has no provider of Cyborg's.
+func (m *Manager) planRename(ctx context.Context, host string) (reconcile.Plan, error) {
+	tree, err := m.runner.Placement.Tree(ctx, host)
+	isOfDevice := func(p reconcile.Provider) bool {
+		return p.UUID != tree.Root && p.UUID == reconcile.ProviderUUID(p.Name)
+	}
+	if err != nil || !slices.ContainsFunc(tree.Providers, isOfDevice) {
+		return reconcile.Plan{}, err
+	}
+	return m.runner.Plan(ctx, host, nil)
 }
 
 // requireCensusAfterRename refuses a report that would compare the devices of a former name with addresses that they have not

@@ -73,6 +73,15 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	})
 }
 
+// HasDevices reports whether any device is stored under a host name.
+func (s *Store) HasDevices(ctx context.Context, host string) (found bool, err error) {
+	err = s.readWithoutTx(ctx, "HasDevices", func(t *tx) error {
+		found, err = t.selectOne(ctx, new(int64), "SELECT id FROM devices WHERE hostname = ? LIMIT 1", host)
+		return err
+	})
+	return found, err
+}
+
 // HasNewerCensus reports whether a host has sent a census under both of its names, and the two differ.
 func (s *Store) HasNewerCensus(ctx context.Context, from, to string) (isNewer bool, err error) {
 	err = s.readWithoutTx(ctx, "HasNewerCensus", func(t *tx) error {

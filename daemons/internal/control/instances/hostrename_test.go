@@ -5,6 +5,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
 // rename gives the root provider the name that the agent gets at its next start.
@@ -52,4 +55,20 @@ func TestHostThatIsRenamedAndRenumberedIsProtectedFromItsFirstReport(t *testing.
 			})
 		})
 	}
+}
+
+func TestNewHostReadsNoInventoryBeforeItsCensus(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		var hasCensus atomic.Bool
+		c.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "SaveCensus" {
+				hasCensus.Store(true)
+			}
+			if at.Op == "Inventory" && !hasCensus.Load() {
+				c.Errorf("the inventory was read before the census, want no such cost for a new host")
+			}
+			return nil
+		})
+		c.AddHost("cn1", testcloud.Hardware{Devices: listGPUs("1b slot=1"), Config: allGPUs})
+	})
 }
