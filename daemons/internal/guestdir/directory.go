@@ -58,6 +58,7 @@ func (g *Directory) translate(d *domain) {
 		return
 	}
 	readings := h.renumberings.ListReadings(d.Addresses, d.WrittenAt)
+	d.IsTranslated = !slices.Equal(d.Addresses, readings[0])
 	d.Addresses = readings[0]
 	d.Alternatives = readings[1:]
 	isOutsideBoot := d.WrittenAt.Before(h.bootedAt) || d.WrittenAt.After(time.Now())

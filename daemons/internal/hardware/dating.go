@@ -70,3 +70,19 @@ func ChooseReading[T any](likely []T, alternatives [][]T, isOwn func(T) bool) []
 	}
 	return best
 }
+
+// RestsOnDate reports whether a definition is translated although none of the known guests, which follow each renumbering,
+// confirms that. The guest may then have been defined after a renumbering that the database has found only at a later boot.
+func (d Definition) RestsOnDate(known []Guest) bool {
+	isConfirmation := func(g Guest) bool { return g.Instance == d.Instance && slices.Equal(g.Functions, d.Addresses) }
+	return d.IsTranslated && !slices.ContainsFunc(known, isConfirmation)
+}
+
+// MergeReadings returns a definition whose only reading has the functions of all.
+func (d Definition) MergeReadings() Definition {
+	all := slices.Concat(d.Addresses, slices.Concat(d.Alternatives...))
+	slices.SortFunc(all, Address.Compare)
+	d.Addresses = slices.Compact(all)
+	d.Alternatives = nil
+	return d
+}

@@ -16,6 +16,8 @@ type Definition struct {
 	Addresses []Address `json:"addresses"`
 	// Alternatives holds what Addresses would be if WrittenAt misled; see [Renumberings.ListReadings].
 	Alternatives [][]Address `json:"alternatives,omitempty"`
+	// IsTranslated means that Addresses differs from the file, because WrittenAt precedes a renumbering.
+	IsTranslated bool `json:"translated,omitempty"`
 	// IsUncertain means that there are alternatives, or that the host has booted since, perhaps with a renumbering that the
 	// database has lost.
 	IsUncertain bool `json:"uncertain,omitempty"`

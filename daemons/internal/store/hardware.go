@@ -110,7 +110,9 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 			return err
 		}
 		next = former.Update(in, inventory.Devices, time.Now().UTC().Truncate(time.Second))
-		next.Guests = append(in.FindGuests(held), in.ListUnreadGuests(former.Guests)...)
+		if next.Guests, err = t.findGuests(ctx, in, held, former.Guests); err != nil {
+			return err
+		}
 		if next.RestrictsBinds() { // binds and reports skip their checks on a host without a topology
 			if err := t.createTopology(ctx, host); err != nil {
 				return err
@@ -125,6 +127,25 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 		s.logHardwareChanges(ctx, host, former.Status, next.Status)
 	}
 	return err
+}
+
+// findGuests returns the guests without an ARQ. One of which the database knows nothing keeps every function that its
+// translated definition can mean.
+func (t *tx) findGuests(ctx context.Context, in hardware.Inspection, held map[string][]hardware.Address, former []hardware.Guest) ([]hardware.Guest, error) {
+	in.Definitions = slices.Clone(in.Definitions)
+	for i, d := range in.Definitions {
+		if len(held[d.Instance]) > 0 || !d.RestsOnDate(former) {
+			continue
+		}
+		wasBound, err := t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_assignments WHERE instance_uuid = ? LIMIT 1", d.Instance)
+		if err != nil {
+			return nil, err
+		}
+		if !wasBound {
+			in.Definitions[i] = d.MergeReadings()
+		}
+	}
+	return append(in.FindGuests(held), in.ListUnreadGuests(former)...), nil
 }
 
 // readHeldFunctions returns the PCI functions that ARQs hold on a host, by lower-case instance UUID. It reads nothing if

@@ -46,6 +46,9 @@ func (m *model) chooseBuses() map[string]string {
 // renumber reboots the host with other bus numbers. The operator has corrected the one option that names an address.
 // Placement may be down during the first report, and recovers afterwards.
 func (m *model) renumber() {
+	if !m.isAgentUp && len(m.strays) > 0 { // a guest that was never reported would keep every card that it may have
+		m.startAgentAndAwaitReport()
+	}
 	next := m.chooseBuses()
 	changes := map[string]string{}
 	for original, bus := range next {

@@ -79,6 +79,7 @@ func TestGuestWithoutARQKeepsItsCardUnderAWrongClock(t *testing.T) {
 		earlier, later := b.NewServer(), b.NewServer()
 		earlier.DefineGuestWith(b.host, onBus("1b"))
 		b.misdate(earlier, 24*time.Hour)
+		b.Pass(time.Minute)
 		b.rotate()
 		b.wantFree("1b", "3b")
 
@@ -138,6 +139,8 @@ func TestRestoreAsksForTheDeviceIfTheDatabaseMisdatesARenumbering(t *testing.T) 
 		r.rollBack(backup)
 		if strings.Contains(b.host.Hardware.Config, "cleanup_command") { // the recorded owner exposes a wrong answer
 			r.run(1, "on the same host has one of its devices", "arq", "restore", first.ID, "--device", onBus("3b"), "--dry-run")
+		} else {
+			r.run(0, "--device overrules", "arq", "restore", first.ID, "--device", onBus("3b"), "--dry-run")
 		}
 		r.wantRestoreByDevice(b, "2b", "3b")
 		b.wantFree("1b")
@@ -181,5 +184,48 @@ func TestRestoreAcceptsAnUncertainDefinitionThatPlacementConfirms(t *testing.T) 
 		r.run(0, "restored: 1 of 1", "arq", "restore", "--all")
 		b.wantStart(server.Server, onBus("2b"))
 		b.Pass(time.Minute)
+	})
+}
+
+func TestGuestThatARestoredDatabaseNeverSawKeepsEveryCardThatItMayHave(t *testing.T) {
+	runDatedGPUs(t, "", func(b bay, r *recovery) {
+		backup := b.Backup()
+		b.rotate()
+		guest := b.NewServer()
+		guest.DefineGuestWith(b.host, onBus("2b"))
+		b.Pass(time.Minute)
+		r.rollBack(backup)
+		b.wantFree("1b")
+
+		b.NewServer().DefineGuestWith(b.host, onBus("1b")) // a changed inspection confirms nothing
+		b.Pass(2 * time.Minute)
+		b.wantFree()
+
+		guest.DefineGuestWith(b.host, onBus("2b")) // a hard reboot
+		b.Pass(2 * time.Minute)
+		b.wantFree("3b")
+	})
+}
+
+func TestServerThatLosesItsARQsAfterARenumberingKeepsOnlyItsOwnCard(t *testing.T) {
+	runDatedGPUs(t, "", func(b bay, r *recovery) {
+		server := r.boot(b.host, onBus("1b"))
+		b.rotate()
+		b.Must(server.DeleteARQs())
+		b.Pass(2 * time.Minute)
+		b.wantFree("1b", "3b")
+		b.mustManage("arq", "restore", server.ID)
+	})
+}
+
+func TestWrongDeviceIsExposedAlthoughNoAllocationProtectsIt(t *testing.T) {
+	runWithAndWithoutCleanup(t, func(b bay, r *recovery) {
+		backup := b.Backup()
+		first := r.boot(b.host, onBus("1b"))
+		second := r.boot(b.host, onBus("2b"))
+		b.host.Renumber(map[string]string{"1b": "2b", "2b": "3b", "3b": "1b"})
+		r.rollBack(backup)
+		r.run(1, second.ID, "arq", "restore", first.ID, "--device", onBus("3b"), "--dry-run")
+		r.wantRestoreByDevice(b, "2b", "3b")
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -141,30 +140,75 @@ func findDispute(claims []claim, hasOtherReadings bool) string {
 }
 
 // isOverruled reports whether the operator's --device outranks another server's allocation of the planned devices. That is so
-// if a renumbering may have left both allocations behind: the other server has no record, both definitions agree with the
-// operator, and no recorded owner objects. Two servers whose cards have swapped addresses could otherwise never be restored.
+// if a renumbering may have left both allocations behind: the other server has no record, and both definitions agree with the
+// operator. Two servers whose cards have swapped addresses could otherwise never be restored.
 func (r *restoration) isOverruled(other string, rec record) bool {
 	other = strings.ToLower(other)
 	hasMoved := len(r.view.Uncertain[other]) > 0
-	if len(r.Devices) == 0 || len(rec.devices) > 0 || !hasMoved || slices.Contains(r.plannedOwners, other) {
+	if len(r.Devices) == 0 || len(rec.devices) > 0 || !hasMoved {
 		return false
 	}
 	planned := &reconcile.Deployable{Handles: r.planned}
 	return hasNamedHandle(planned, r.view.Guests[strings.ToLower(r.server.ID)]) && !hasNamedHandle(planned, r.view.Guests[other])
 }
 
-// readPlannedOwners sets r.plannedOwners, if the operator has named devices.
-func (r *restoration) readPlannedOwners(ctx context.Context, devices []reconcile.Device) error {
-	for i := range devices {
-		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.DeviceUUID == devices[i].UUID })
-		if !isPlanned || len(r.Devices) == 0 {
-			continue
+// checkNamedDevices refuses an operator's --device that the host shows to be another's.
+func (r *restoration) checkNamedDevices(ctx context.Context, c *clues) error {
+	if len(r.Devices) == 0 {
+		return nil
+	}
+	for i := range c.devices {
+		d := &c.devices[i]
+		for k := range d.Deployables {
+			if !hasNamedHandle(&d.Deployables[k], r.Devices) {
+				continue
+			}
+			rivals, err := r.listRivals(ctx, c, d, &d.Deployables[k])
+			if err != nil {
+				return err
+			}
+			for _, rival := range rivals {
+				if err := r.checkRivalHasLeft(ctx, rival, d.Deployables[k].Name); err != nil {
+					return err
+				}
+			}
 		}
-		owners, err := r.listOwners(ctx, &devices[i])
-		if err != nil {
-			return err
-		}
-		r.plannedOwners = append(r.plannedOwners, owners...)
 	}
 	return nil
+}
+
+// listRivals returns the instances that have a better claim to a named deployable than the server. These are its recorded
+// owners. Without any, they are the guests that are defined with it, if only the operator ties it to the server.
+func (r *restoration) listRivals(ctx context.Context, c *clues, d *reconcile.Device, p *reconcile.Deployable) (rivals []string, err error) {
+	owners, err := r.listOwners(ctx, d)
+	switch {
+	case err != nil, slices.Contains(owners, c.instance):
+		return nil, err
+	case len(owners) > 0:
+		return owners, nil
+	case c.units[p.Provider()] > 0:
+		return nil, nil
+	}
+	readings := slices.Concat(r.view.Guests[c.instance], slices.Concat(r.view.Uncertain[c.instance]...))
+	for _, h := range p.Handles {
+		if slices.ContainsFunc(r.Devices, namesHandle(h)) && !slices.ContainsFunc(readings, namesHandle(h)) {
+			rivals = append(rivals, r.view.ListUsers(h)...)
+		}
+	}
+	return rivals, nil
+}
+
+// checkRivalHasLeft refuses while a rival is on the server's host without a current record. With one, its ARQs decide.
+func (r *restoration) checkRivalHasLeft(ctx context.Context, rival, deployable string) error {
+	other, err := r.Cloud.LookUp(ctx, rival)
+	if err != nil || !strings.EqualFold(other.Host, r.Host) {
+		return err
+	}
+	rec, err := r.readRecord(ctx, other.Server, r.tree)
+	isRestored := len(rec.devices) > 0 && !rec.isOutdated
+	if err != nil || isRestored {
+		return err
+	}
+	return refuse("server %s on the same host has one of its devices, %s, according to the agent; check --device, or restore or shelve that server first",
+		rival, deployable)
 }

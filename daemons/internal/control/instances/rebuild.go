@@ -52,7 +52,7 @@ func (r *restoration) rebuild(ctx context.Context) error {
 		r.plan.Devices[i].InstanceUUID, r.plan.Devices[i].Hostname = r.server.ID, r.Host
 	}
 	r.plan.Observed = true
-	if err := r.readPlannedOwners(ctx, facts.Devices); err != nil {
+	if err := r.checkNamedDevices(ctx, &c); err != nil {
 		return err
 	}
 	return r.findStaleHolders(ctx, facts)
@@ -146,8 +146,14 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 	case decision.IsProven(), decision == arq.KeepOnHost && !strings.EqualFold(other.Host, r.Host):
 		return nil
 	case decision == arq.KeepOnHost:
-		if rec, err := r.readRecord(ctx, other.Server, r.tree); err != nil || rec.isOutdated || r.isOverruled(instance, rec) {
+		rec, err := r.readRecord(ctx, other.Server, r.tree)
+		if err != nil || rec.isOutdated {
 			return err
+		}
+		if r.isOverruled(instance, rec) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("--device overrules Placement, which gives one of the devices to server %s;"+
+				" find and restore that server's devices before you start either", instance))
+			return nil
 		}
 		return refuse("server %s on the same host has one of its devices, or a conflicting one", instance)
 	case decision == arq.ReleaseIfConfirmed:

@@ -58,9 +58,8 @@ type restoration struct {
 	plan    store.Restoration
 	exposed []*reconcile.Device
 	// Only rebuild sets the remaining fields.
-	view          HostView
-	planned       []reconcile.Handle // the attach handles of plan
-	plannedOwners []string           // the instances whose data is on their devices
+	view    HostView
+	planned []reconcile.Handle // the attach handles of plan
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
