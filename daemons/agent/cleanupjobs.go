@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
@@ -133,10 +134,12 @@ func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *re
 	// A device in service can gain an owner, which is recorded even in an incomplete record.
 	record := store.read(address)
 	if entry.State.InService() || !cleanupFacts(record, entry, snapshot).NeedsCopy() {
+		before := record
 		if _, err := store.observe(address, entry, snapshot.Archive); err != nil {
 			return err
 		}
 		record = store.read(address)
+		a.warnOfBindAfterGap(entry, before, record)
 		if snapshot.Archive == pool.ArchiveIncluded {
 			archiveRecord(ctx, conductor, entry, record, a.log)
 		}
@@ -147,6 +150,17 @@ func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *re
 	job.record = record.Custody
 	job.snapshot = snapshot
 	return a.takeCleanupStep(ctx, job, record)
+}
+
+// warnOfBindAfterGap warns once if a card that was last seen free has both a gap and a holder. The agent cannot tell which
+// came first, so the holder keeps the card.
+func (a *Agent) warnOfBindAfterGap(entry pool.Entry, before, after ownerRecord) {
+	hasGap := before.Gap != erasepolicy.NoGap && before.Gap != erasepolicy.GapDamage
+	hasNewHolder := entry.State == nvme.Allocated && len(before.Tenancies) == 0 && len(after.Tenancies) > 0
+	if hasGap && hasNewHolder {
+		a.log.Warn("device was bound before it could be cleaned again", "device", entry.Device, "instance", entry.Owner.Instance,
+			"reason", before.Gap.Describe(), "remedy", "if the card was changed, shelve or delete the server")
+	}
 }
 
 func (a *Agent) takeCleanupStep(ctx context.Context, job *cleanupJob, record ownerRecord) error {
@@ -164,7 +178,7 @@ func (a *Agent) takeCleanupStep(ctx context.Context, job *cleanupJob, record own
 		job.log.Info("free device needs another cleanup", "reason", record.Gap.Describe())
 		return job.conductor.MarkDirty(ctx, job.target.UUID, record.Gap.Describe())
 	case erasepolicy.WaitForGuest:
-		a.notePostponed(ctx, job, guestErr)
+		a.notePostponed(ctx, job, definedGuestError{guestErr})
 	case erasepolicy.WaitForCopy:
 		return a.waitForCopy(ctx, job, facts)
 	case erasepolicy.WaitForOwner:
@@ -217,7 +231,8 @@ func (a *Agent) waitForCopy(ctx context.Context, job *cleanupJob, facts erasepol
 	if !isLongWait {
 		return nil
 	}
-	a.sendWait(ctx, job, "its host has no complete record of its owners, and cannot read the conductor's copy; see the agent's log", false)
+	const reason = "its host has no complete record of its owners, and cannot read the conductor's copy; see the agent's log"
+	a.sendWait(ctx, job, hardware.CleanupWait{Reason: reason})
 	if a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, "on hold") {
 		a.log.Warn("cleanup is on hold: this host has no complete record of the device's owners, and the conductor's copy is unreadable",
 			"device", job.target.UUID, "remedy", `fix the error in the warning "reading drive records from the conductor failed"`)
@@ -273,8 +288,8 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 			c.noteStatus(deviceKey{pci: job.target.Address}, "finished")
 			a.requestResync() // the next report publishes the device
 		} else if errors.Is(err, errQueued) {
-			if c.endWait(job.target.UUID) {
-				a.sendWait(ctx, job, "", false)
+			if c.endWaitOnHost(job.target.UUID) {
+				a.sendWait(ctx, job, hardware.CleanupWait{})
 			}
 			a.noteQueued(job)
 		} else if ctx.Err() == nil {

@@ -2,10 +2,17 @@ package store
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
+
+// redateAfter limits how often a card that waits for a guest gets a new time, because each change causes a full report.
+const redateAfter = 10 * time.Minute
 
 // maxFailureLength limits the stored error of a cleanup, in bytes.
 const maxFailureLength = 10_000
@@ -33,6 +40,9 @@ func (s *Store) saveCleanupWait(ctx context.Context, _ string, wait hardware.Cle
 	if err := s.ExpireCleanup(ctx, wait.Device); err != nil {
 		return err
 	}
+	if err := s.redateIfInUse(ctx, wait); err != nil {
+		return err
+	}
 	if wait.IsRefusal {
 		var hasReason bool
 		err := s.readWithoutTx(ctx, "SaveCleanupWait", func(t *tx) (err error) {
@@ -46,6 +56,26 @@ func (s *Store) saveCleanupWait(ctx context.Context, _ string, wait hardware.Cle
 		}
 	}
 	return s.SetEraseWait(ctx, wait.Device, "", makeStorable(wait.Reason))
+}
+
+// redateIfInUse keeps a pending card from becoming overdue while a guest has it or a conflicting function, which can last for
+// months. The card's hour thus starts when the guest leaves or the agent falls silent, and covers a hard reboot.
+func (s *Store) redateIfInUse(ctx context.Context, wait hardware.CleanupWait) error {
+	return s.withLockedDrive(ctx, "SaveCleanupWait", wait.Device, "", func(t *tx, d lockedDrive) error {
+		limit := s.d.time(s.now().Add(-redateAfter))
+		isOld, err := t.selectOne(ctx, new(int), "SELECT 1 FROM devices WHERE id = ? AND COALESCE(updated_at, created_at) < ?", d.ID, limit)
+		if !isOld || d.State != nvme.PendingCleaning {
+			return err
+		}
+		if !wait.HasGuest {
+			err = t.checkNoHeldRelative(ctx, d)
+			if _, hasHeldRelative := errors.AsType[*cyborg.CleanupError](err); !hasHeldRelative {
+				return err
+			}
+		}
+		_, err = t.exec(ctx, "UPDATE devices SET updated_at = ? WHERE id = ?", t.now(), d.ID)
+		return err
+	})
 }
 
 // makeStorable shortens an agent's text, and replaces what some databases refuse: NUL, and characters of more than three bytes.

@@ -35,6 +35,7 @@ func RunBindHistory(t *testing.T, target Target) {
 		{"the cleanup of a set waits for every member", cleanupOfSetWaitsForEveryMember},
 		{"only its holder binds the members of a withdrawn set", onlyHolderBindsMembersOfWithdrawnSet},
 		{"the failure of a cleaner is kept until a retry", failureOfCleanerIsKeptUntilRetry},
+		{"only a wait for a guest redates a pending card", onlyWaitForGuestRedatesCard},
 		{"an unusable handle does not replace a taken one", restoreRefusesUnusableSubstitute},
 		{"a damaged topology refuses binds until it is replaced", damagedTopologyIsReplaced},
 		{"drives that await cleanup hold their IOMMU group", uncleanDrivesHoldTheirGroup},

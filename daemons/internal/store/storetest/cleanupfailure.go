@@ -1,12 +1,14 @@
 package storetest
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -36,6 +38,27 @@ func failureOfCleanerIsKeptUntilRetry(t *testing.T, target Target) {
 	f.ok(f.RetryCleanup(f.ctx, d.UUID))
 	if got := f.drives()[0]; got.Failure != "" || got.WaitReason != "" {
 		t.Errorf("after a retry: failure %.20q, wait reason %.20q", got.Failure, got.WaitReason)
+	}
+}
+
+func onlyWaitForGuestRedatesCard(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.insertDirtySet()
+	f.raw("UPDATE devices SET updated_at = '1999-06-01 00:00:00' WHERE uuid = '%s'", d.UUID)
+	for _, wait := range []hardware.CleanupWait{
+		{Device: d.UUID, Reason: "refused", IsRefusal: true},
+		{Device: d.UUID, Reason: "defined", HasGuest: true},
+	} {
+		fact, err := json.Marshal(wait)
+		f.ok(err)
+		f.ok(f.SaveHostFact(f.ctx, f.host, hardware.FactCleanupWait, string(fact)))
+		got := f.drives()[0]
+		if got.WaitReason != wait.Reason {
+			t.Errorf("got the reason %q, want %q", got.WaitReason, wait.Reason)
+		}
+		if isRedated := got.Since.Year() > 1999; isRedated != wait.HasGuest {
+			t.Errorf("%s: the card is pending since %s, want a new time: %t", wait.Reason, got.Since, wait.HasGuest)
+		}
 	}
 }
 

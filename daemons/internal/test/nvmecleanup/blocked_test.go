@@ -80,7 +80,39 @@ func TestCleanupThatWaitsForARelativeShowsIt(t *testing.T) {
 		h.Pass(time.Minute)
 		h.expectRuns(gpuTwo)
 		h.expectOutput("nvme list", "it conflicts with")
+		h.expectOverdueAfterADay(0)
 		server.Delete()
 		h.expectFreeAfter(gpuOne)
 	})
+}
+
+func TestCardIsOverdueOnlyAnHourAfterItsGuestHasLeft(t *testing.T) {
+	forCardAndSet(t, withSerials(), map[string]func(*watchedHost){
+		"guest of Nova's passthrough": func(h *watchedHost) {
+			guest := h.defineNativeGuest()
+			h.expectWaiting()
+			h.expectOverdueAfterADay(0)
+			guest.UndefineGuest() // as in a hard reboot
+			h.expectWaiting()
+			h.expectOverdue(0)
+			h.expectOverdueAfterADay(1)
+			guest.Delete()
+			h.expectFreeAfter(h.own)
+		},
+	})
+}
+
+// expectOverdueAfterADay backdates the pending cards, and lets the agent report.
+func (h *watchedHost) expectOverdueAfterADay(want float64) {
+	h.Helper()
+	h.Exec("UPDATE devices SET updated_at = ? WHERE device_state = 'pending_cleaning'", time.Now().UTC().Add(-24*time.Hour).Format(time.DateTime))
+	h.Pass(4 * time.Minute)
+	h.expectOverdue(want)
+}
+
+func (h *watchedHost) expectOverdue(want float64) {
+	h.Helper()
+	if got := h.Conductor.Metric("cyborg_nvme_cleanups_overdue"); got != want {
+		h.Errorf("%v cleanups are overdue, want %v", got, want)
+	}
 }

@@ -88,6 +88,23 @@ func TestFreeCardWithoutSerialIsCleanedAfterABoot(t *testing.T) {
 	})
 }
 
+func TestBindBeforeTheFirstReportOfABootWarnsOnce(t *testing.T) {
+	withWatchedHost(t, "", noSerials(), func(h *watchedHost) {
+		earlier := h.Boot(h.host.Provider(gpuTwo))
+		h.expectRuns()
+		h.host.StopAgent()
+		server := h.Boot(h.first)
+		h.boot()
+		h.expectRuns()
+		if got := h.Log.Count("bound before it could be cleaned again"); got != 1 {
+			h.Errorf("got %d warnings, want 1", got)
+		}
+		earlier.Delete()
+		server.Delete()
+		h.expectFreeAfter(h.all...)
+	})
+}
+
 func TestOnlyAUniqueSerialSparesTheCleanupAfterABoot(t *testing.T) {
 	forCardAndSet(t, withSerials(), map[string]func(*watchedHost){
 		"unique": func(h *watchedHost) {
@@ -172,6 +189,7 @@ func TestCleanupAfterABootWaitsForTheGuestOfAVirtualFunction(t *testing.T) {
 		guest.DefineGuestWith(h.host, port)
 		h.boot()
 		h.expectRuns(gpuTwo)
+		h.expectOverdueAfterADay(0)
 		guest.UndefineGuest()
 		h.expectFreeAfter(gpuOne)
 	})

@@ -203,7 +203,7 @@ func TestBlockedCardTakesNoTurnAndIsOverdueBesideARunningCommand(t *testing.T) {
 		running := h.Boot(h.host.Provider("0000:10:00.0"))
 		deleted := h.Boot(h.host.Provider("0000:11:00.0"))
 		h.Must(h.Client.DeleteARQs(h.Context(), running.ARQs()[0].UUID))
-		h.Pass(time.Minute)
+		h.Pass(4 * time.Minute) // the agent now counts the cleanup as blocked
 		deleted.Delete()
 		h.Pass(time.Minute)
 		h.backdate(reconcile.StatePendingCleaning)
