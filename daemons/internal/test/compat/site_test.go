@@ -118,7 +118,7 @@ func (c client) call(t *testing.T, method, path, version string, body any) (stat
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Host = "api.example" // the host appears in response links
+	request.Host = "localhost"
 	request.Header.Set("OpenStack-API-Version", "accelerator "+version)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(request)
@@ -129,6 +129,7 @@ func (c client) call(t *testing.T, method, path, version string, body any) (stat
 	if raw, err = io.ReadAll(response.Body); err != nil {
 		t.Fatal(err)
 	}
+	raw = bytes.ReplaceAll(raw, []byte("//localhost/"), []byte("//api.example/")) // the host of the baselines' links
 	if json.Unmarshal(raw, &answer) != nil {
 		answer = nil
 	}

@@ -3,6 +3,7 @@ package compat_test
 import (
 	"bytes"
 	"database/sql"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -101,7 +102,34 @@ func lostRows(t *testing.T, release, connection string, mayChange []string) []st
 			})
 		}
 	}
-	return findLosses(released, roundTripJSON(t, rowsOf(t, connection)))
+	current := roundTripJSON(t, rowsOf(t, connection))
+	decodeHardwareColumns(t, released)
+	decodeHardwareColumns(t, current)
+	return findLosses(released, current)
+}
+
+// decodeHardwareColumns decodes the JSON columns to which a report adds keys, so that they are compared key by key. A status
+// may gain only notices, which withhold nothing.
+func decodeHardwareColumns(t *testing.T, tables any) {
+	t.Helper()
+	for name, column := range map[string]string{"go_cyborg_registers": "register", "go_cyborg_hardware": "status"} {
+		table, _ := tables.(map[string]any)[name].(map[string]any)
+		rows, _ := table["rows"].(map[string]any)
+		for _, row := range rows {
+			row := row.(map[string]any)
+			text, isText := row[column].(string)
+			if !isText {
+				continue
+			}
+			var keys map[string]any
+			testutil.Must(t, json.Unmarshal([]byte(text), &keys))
+			delete(keys, "notices")
+			row[column] = nil
+			if len(keys) > 0 {
+				row[column] = keys
+			}
+		}
+	}
 }
 
 // rowsOf returns all rows of a SQLite file, by table and primary key.
