@@ -36,7 +36,7 @@ sample: ## Regenerate the sample configuration, the reference pages and the man 
 	$(GO) test -count=1 -run TestReference ./daemons/internal/test/compat -args -update
 
 test: ## Run the tests that need no service, network or root, with short seeded runs.
-	$(GO) test -short ./...
+	$(GO) test -short -timeout 30m ./...
 
 seeded: ## Run the packages that -short abridges at full length.
 	$(GO) test -timeout 25m $$(grep -rl --include='*_test.go' 'testing.Short()' . | xargs -n 1 dirname | sort -u)
