@@ -48,7 +48,9 @@ type OwnerEvidence struct {
 	// IsUnrecorded is true if only a host knows that the instance had the device, as after a restore of the database.
 	// Otherwise the bind history shows that its ARQ was deleted.
 	IsUnrecorded bool
-	Presence     Presence
+	// IsReplaced is true if an operator gave the instance another drive because this one had failed.
+	IsReplaced bool
+	Presence   Presence
 
 	// If Presence is ServerExists:
 
@@ -96,6 +98,7 @@ const (
 	WaitForNova            Reason = "Nova cannot be reached"
 	WaitForTask            Reason = "Nova has not finished an operation on it"
 	WaitForRestore         Reason = "it still exists and has no newer ARQs on its host"
+	WaitForDeletion        Reason = "the drive was replaced, and Nova does not list the instance as deleted"
 	WaitForRecord          Reason = "the database has no record of its release, and Nova does not list it as deleted"
 )
 
@@ -193,6 +196,8 @@ func decideForOwner(e OwnerEvidence) Reason {
 		return WaitForNova
 	case e.IsUnrecorded: // without a recorded release, only the deletion counts
 		return WaitForRecord
+	case e.IsReplaced: // the instance never gave up the data
+		return WaitForDeletion
 	}
 
 	switch e.Presence {

@@ -94,6 +94,7 @@ type follower struct {
 	moves      Moves
 	mismatches map[Address]Mismatch
 	uncleaned  []Mismatch // an address can have one of these beside its other mismatch
+	promised   []Mismatch // likewise
 	replaced   []Address
 	superseded []Address
 }
@@ -218,7 +219,7 @@ func (f *follower) listRegistrations() []Registration {
 }
 
 func (f *follower) listMismatches() []Mismatch {
-	all := append(slices.Collect(maps.Values(f.mismatches)), f.uncleaned...)
+	all := slices.Concat(slices.Collect(maps.Values(f.mismatches)), f.uncleaned, f.promised)
 	slices.SortStableFunc(all, func(x, y Mismatch) int { return x.Address.Compare(y.Address) })
 	return all
 }

@@ -80,6 +80,7 @@ func (f *follower) registerAbsent(t *tracked) {
 	}
 	f.register(t, &r)
 	f.followFirstCleanup(t, &r)
+	f.followSuccession(t, &r)
 	f.withholdAbsent(t, &r)
 }
 

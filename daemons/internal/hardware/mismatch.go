@@ -17,6 +17,8 @@ type Mismatch struct {
 	Detail  string       `json:"detail"`
 	// Candidates lists the addresses at which an operator may identify the function that is registered at Address.
 	Candidates []Address `json:"candidates,omitempty"`
+	// Predecessor is the address of the parked function of a [Promised] mismatch.
+	Predecessor *Address `json:"predecessor,omitempty"`
 }
 
 // MismatchKind says why an address cannot be trusted.
@@ -36,14 +38,16 @@ const (
 	Uncleaned MismatchKind = "uncleaned"
 )
 
-// FindMismatch returns the first mismatch at one of the addresses, or nil.
+// FindMismatch returns the first mismatch at one of the addresses, or nil. It skips the kind [Promised].
 func (s Status) FindMismatch(addresses ...Address) *Mismatch {
 	return s.findMismatchExcept("", addresses...)
 }
 
 // findMismatchExcept is like [Status.FindMismatch], but skips one kind. An address can be [Uncleaned] beside another mismatch.
 func (s Status) findMismatchExcept(ignored MismatchKind, addresses ...Address) *Mismatch {
-	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool { return m.Kind != ignored && slices.Contains(addresses, m.Address) })
+	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool {
+		return m.Kind != ignored && m.Kind != Promised && slices.Contains(addresses, m.Address)
+	})
 	if i < 0 {
 		return nil
 	}

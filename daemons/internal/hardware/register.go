@@ -55,6 +55,8 @@ type Registration struct {
 	IsUnverified bool `json:"unverified,omitempty"`
 	// FirstCleanup is set from the replacement of the card until the function is cleaned, or confirmed by an operator.
 	FirstCleanup FirstCleanup `json:"first_cleanup,omitempty"`
+	// AwaitsSuccessor is set while a function that [Register.Vacate] has parked is bound.
+	AwaitsSuccessor bool `json:"awaits_successor,omitempty"`
 	// Former is set from a move until the rules select the function as they did before.
 	Former *FormerSelection `json:"former,omitempty"`
 	// Confirmation is an operator's decision. It lasts until the next census, and applies only if the bus has not changed.
@@ -71,6 +73,8 @@ type FormerSelection struct {
 type Confirmation struct {
 	// Address is nil if the function is none of its candidates.
 	Address *Address `json:"address,omitempty"`
+	// IsForSuccessor is set by [Register.Vacate].
+	IsForSuccessor bool `json:"for_successor,omitempty"`
 }
 
 // Rename records the name and the resource class that a deployable had before a move.

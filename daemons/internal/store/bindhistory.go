@@ -25,7 +25,7 @@ type BindRecord struct {
 	ProfileID    int64  `db:"profile_id"`
 	GroupID      int    `db:"group_id"`
 	BitstreamID  string `db:"bitstream_id"` // image that the deployable carried
-	// SetSize is the number of ARQs that the instance had on the host, including this one.
+	// SetSize is the number of ARQs that the instance had on the host, including this one. See also [BindRecord.IsReplaced].
 	SetSize int `db:"set_size"`
 	// Erases counts the erases begun since the bind. An erase that ended without touching the drive is not counted.
 	Erases int `db:"erases"`
@@ -63,7 +63,7 @@ func LastSet(history []BindRecord, host string) []BindRecord {
 	var set []BindRecord
 	for _, a := range slices.Backward(history) {
 		isRepeat := slices.ContainsFunc(set, func(b BindRecord) bool { return b.HandleUUID == a.HandleUUID })
-		if isRepeat || !strings.EqualFold(a.Hostname, host) {
+		if isRepeat || a.IsReplaced() || !strings.EqualFold(a.Hostname, host) {
 			continue
 		}
 		if set = append(set, a); len(set) >= set[0].SetSize {

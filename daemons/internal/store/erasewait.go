@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -27,6 +28,7 @@ func eraseWaitTable() extensionTable {
 type EraseCandidate struct {
 	Host    string
 	State   nvme.State
+	IsDrive bool
 	Attempt string // holder of the erase lease, if any
 	// Mismatch is set if the device's address cannot be trusted.
 	Mismatch *hardware.Mismatch
@@ -57,7 +59,7 @@ type EraseCandidate struct {
 // It returns a *[cyborg.CleanupError] for a device that is neither waiting for an erase nor being erased.
 func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyborg.DataOwner) (c EraseCandidate, err error) {
 	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
-		c = EraseCandidate{State: d.State, Attempt: d.Attempt}
+		c = EraseCandidate{State: d.State, IsDrive: d.Type == arq.DeviceTypeNVMe, Attempt: d.Attempt}
 		if err := t.addHardwareObstacles(ctx, &c, device, owners); err != nil {
 			return err
 		}

@@ -60,6 +60,14 @@ func listCleanupCases() []changeCase {
 			c.replaceHeldCard()
 			return "cn1 " + gpu
 		}},
+		{command: "device replace", prepare: func(c cloud) string {
+			c.report(2)
+			server := c.Boot(c.host.Card(0))
+			c.Nova.Update(server.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+			device := c.host.Card(0).Device().UUID
+			c.run("device disable "+device, 0, "")
+			return device
+		}},
 		{command: "nvme retry", prepare: failDrive(""), refusesRepeat: true},
 		{command: "nvme force-available", prepare: failDrive("--force"), refusesRepeat: true, settle: reportDrive},
 		{command: "nvme allow-erase", prepare: func(c cloud) string {

@@ -59,6 +59,7 @@ func (t Tool) RootCommand() cli.Command {
 			t.deviceAcknowledgeCommand(),
 			t.deviceIdentifyCommand(),
 			t.deviceRetireCommand(),
+			t.deviceReplaceCommand(),
 		}},
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostListCommand(),

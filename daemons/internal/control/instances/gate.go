@@ -91,7 +91,7 @@ func (r ruling) describe(device string) string {
 		return waiting + r.obstacle
 	case r.cause != nil: // the wait ends by itself when the service answers
 		return text
-	case r.instance == "":
+	case r.instance == "", r.reason == erasepolicy.WaitForDeletion:
 		return text + "; " + giveUp
 	case r.reason == erasepolicy.WaitForRecord:
 		return text + "; if it exists, run cyborg-manage arq restore " + r.instance + ", or " + giveUp

@@ -105,6 +105,7 @@ func (q *inquiry) collectUnrecorded(ctx context.Context, instance string, e *era
 func (q *inquiry) collectReleased(ctx context.Context, bind store.BindRecord, e *erasepolicy.OwnerEvidence) (found finding, err error) {
 	server, cause := q.gate.Cloud.findInstance(ctx, bind.InstanceUUID)
 	e.Presence = erasepolicy.Presence(server.Presence)
+	e.IsReplaced = q.candidate.IsDrive && bind.IsReplaced()
 	found = finding{instance: bind.InstanceUUID, cause: cause}
 	switch server.Presence {
 	case arq.ServerExists:

@@ -1,0 +1,102 @@
+package hardware
+
+import (
+	"slices"
+
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// A held device keeps new hardware at its address from being stored and cleaned. To give that hardware to the holder, a
+// census parks the device. The hardware then becomes a device of its own, the successor, which no other server can get.
+
+// Promised means that the function at the address is kept for the holder of a parked device. The address can be trusted,
+// so this mismatch refuses no start and delays no cleanup.
+const Promised MismatchKind = "promised"
+
+// disownedIDs are the IDs of a parked registration whose function belongs to its successor. They match no function.
+const disownedIDs = "of a replaced device"
+
+// HasNewHardware reports whether the mismatches show other hardware at an address of a device.
+func (s Status) HasNewHardware(d *reconcile.Device) bool {
+	addresses := ListAddresses(d)
+	return slices.ContainsFunc(s.Mismatches, func(m Mismatch) bool {
+		return (m.Kind == Displaced || m.Kind == Uncleaned) && slices.Contains(addresses, m.Address)
+	})
+}
+
+// ListPromises returns the addresses that are kept for the holder of a device.
+func (s Status) ListPromises(d *reconcile.Device) (promised []Address) {
+	addresses := ListAddresses(d)
+	for _, m := range s.Mismatches {
+		if m.Predecessor != nil && slices.Contains(addresses, *m.Predecessor) {
+			promised = append(promised, m.Address)
+		}
+	}
+	return promised
+}
+
+// EndPromises removes the mismatches that keep addresses for the holder of a device.
+func (s *Status) EndPromises(d *reconcile.Device) {
+	addresses := ListAddresses(d)
+	s.Mismatches = slices.DeleteFunc(slices.Clone(s.Mismatches), func(m Mismatch) bool {
+		return m.Predecessor != nil && slices.Contains(addresses, *m.Predecessor)
+	})
+}
+
+// Vacate asks the next census to park a device whose address has new hardware. isDue is false if there is nothing to park, or
+// if a member of the device is missing, so that it can have no successor. isNew is false if the census has been asked before.
+func (r *Register) Vacate(d *reconcile.Device, status Status) (isDue, isNew bool) {
+	if !status.HasNewHardware(d) {
+		return false, false
+	}
+	var functions []*Registration
+	isOccupied := status.ListPromises(d) != nil
+	for _, a := range ListAddresses(d) {
+		f := r.find(a)
+		if f == nil || f.SeenAt != nil {
+			continue
+		}
+		m := status.findMismatchExcept(Reselected, a)
+		isDisplaced := m != nil && m.Kind == Displaced
+		if f.WasAbsent && !isDisplaced {
+			return false, false
+		}
+		isOccupied = isOccupied || m != nil
+		functions = append(functions, f)
+	}
+	if !isOccupied {
+		return false, false
+	}
+	for _, f := range functions {
+		isNew = isNew || f.Confirmation == nil || !f.Confirmation.IsForSuccessor
+		r.confirmVacated(f)
+	}
+	return len(functions) > 0, isNew
+}
+
+// confirmVacated also gives up the absent card of a virtual function, which would keep the new card's functions withheld.
+func (r *Register) confirmVacated(f *Registration) {
+	f.Confirmation = &Confirmation{IsForSuccessor: true}
+	if card := r.find(f.card()); card != nil && card.WasAbsent && card.Confirmation == nil {
+		card.Confirmation = &Confirmation{}
+	}
+}
+
+// followSuccession continues [Register.Vacate] for a function that was not found. r continues t.
+func (f *follower) followSuccession(t *tracked, r *Registration) {
+	isVacated := t.old.Confirmation != nil && t.old.Confirmation.IsForSuccessor
+	if isVacated && !t.old.WasAbsent { // the evidence describes the hardware that stays at the address
+		*r = Registration{Entry: Entry{Address: r.Address}, SeenAt: r.SeenAt, WasAbsent: true}
+		r.IDs = disownedIDs
+		f.superseded = append(f.superseded, r.Address)
+		f.uncleaned = slices.DeleteFunc(f.uncleaned, func(m Mismatch) bool { return m.Address == r.Address })
+	}
+	isBound := t.device != nil && HasRequest(t.device)
+	r.AwaitsSuccessor = (isVacated || t.old.AwaitsSuccessor) && r.SeenAt != nil && isBound
+	if r.AwaitsSuccessor {
+		f.promised = append(f.promised, Mismatch{
+			Address: *r.SeenAt, Kind: Promised, Predecessor: new(r.Address),
+			Detail: "an unfinished replacement keeps this function for the holder of " + r.Address.String(),
+		})
+	}
+}
