@@ -30,8 +30,8 @@ type Agent struct {
 	guests *guestdir.Directory
 	// isHostReal is set once the devices are known to be those of the bus that the agent reads; see recognizeHost.
 	isHostReal atomic.Bool
-	// hasInventedDevices is set once a discovery has had devices, but none on the bus. Only the report loop uses it.
-	hasInventedDevices bool
+	// invented holds the discovered devices that were not on the bus, until isHostReal is set. Only the report loop uses it.
+	invented map[deviceKey]bool
 
 	protections protectionState
 
@@ -77,6 +77,7 @@ func New(cfg Config) (*Agent, error) {
 	a.loadNetworks()
 	a.host = newHostReader(cfg)
 	a.guests = cfg.chooseGuests()
+	a.invented = map[deviceKey]bool{}
 	a.isHostReal.Store(a.host.isVouchedFor)
 	a.logNotices(protection.List(a.checkConfigured()))
 	return a, nil

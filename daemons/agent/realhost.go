@@ -20,8 +20,8 @@ import (
 var errHostRecognized = errors.New("the devices have been found on the PCI bus")
 
 // recognizeHost looks for the discovered devices on the bus. If it finds one, it sends the first census or returns errHostRecognized.
-func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *storedState, discovered []*cyborg.DriverDevice) error {
-	if !a.needsRecognition(scan) || !a.searchBus(ctx, scan().present, store, discovered) {
+func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *storedState, found *discovery) error {
+	if !a.needsRecognition(scan) || !a.searchBus(ctx, scan().present, store, found) {
 		return nil
 	}
 	if slices.ContainsFunc(a.cfg.Drivers, CleansDevices) { // the stored devices must be read after the census, but before the discovery
@@ -33,26 +33,40 @@ func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *s
 	return a.sendCensus(ctx, scan)
 }
 
-// searchBus reports whether a discovered device is on the bus. Without any, it looks for the stored ones.
-func (a *Agent) searchBus(ctx context.Context, present []pci.Device, store *storedState, discovered []*cyborg.DriverDevice) bool {
-	reported, _ := toReconcileDevices(discovered) // an invalid device fails the report later
+// searchBus reports whether a discovered device is on the bus. If a driver has none, it also looks for the stored ones.
+func (a *Agent) searchBus(ctx context.Context, present []pci.Device, store *storedState, found *discovery) bool {
+	reported, _ := toReconcileDevices(found.devices) // an invalid device fails the report later
 	reported = slices.DeleteFunc(reported, func(d reconcile.Device) bool { return d.Stub })
 	if containsMatch(reported, present, isAtOwnAddress) {
 		return true
 	}
-	if len(reported) > 0 {
-		a.hasInventedDevices = true
+	for _, d := range reported {
+		a.invented[deviceKeyOf(d.ControlPath.Info)] = true
 	}
-	if a.hasInventedDevices || !a.canSendFacts() {
+	mayLackDevices := len(reported) == 0 || found.hasEmptyDriver()
+	if !mayLackDevices || !a.canSendFacts() {
 		return false
 	}
-	// A renumbering can leave the drivers without devices, while servers still hold the stored addresses.
+	// A renumbering can leave a driver without devices, while servers still hold the stored addresses.
 	stored, err := store.Inventory(ctx, a.hostname())
 	if err != nil {
 		return false // the next period looks again
 	}
 	store.fresh = true
-	return containsMatch(stored.Devices, present, hasAddressOf) || containsMatch(stored.Devices, present, hasModelOf)
+	isInvented := func(d reconcile.Device) bool { return a.invented[deviceKeyOf(d.ControlPath.Info)] }
+	missing := slices.DeleteFunc(slices.Clone(stored.Devices), isInvented)
+	return containsMatch(missing, present, hasAddressOf) || containsMatch(missing, present, hasModelOf)
+}
+
+// hasEmptyDriver reports whether a driver has listed no devices, or only stubs.
+func (d *discovery) hasEmptyDriver() bool {
+	isComplete := func(device *cyborg.DriverDevice) bool { return !device.Stub.Value() }
+	for _, devices := range d.byDriver {
+		if !slices.ContainsFunc(devices, isComplete) {
+			return true
+		}
+	}
+	return false
 }
 
 // recognizeStored looks for stored devices on the bus, where they may have moved. It can return errHostRecognized.

@@ -49,7 +49,7 @@ func (a *Agent) sendLastCensus(ctx context.Context) error {
 		return bus.err
 	}
 	scan := func() busScan { return bus }
-	if a.needsRecognition(scan) && !a.searchBus(ctx, bus.present, &storedState{agent: a, period: &period{}}, nil) {
+	if a.needsRecognition(scan) && !a.searchBus(ctx, bus.present, &storedState{agent: a, period: &period{}}, &discovery{}) {
 		return errors.New("no stored device was recognized on the PCI bus")
 	}
 	a.isHostReal.Store(true)

@@ -78,7 +78,7 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 		return err
 	}
 	found, err := a.discover(ctx, start)
-	if err := a.recognizeHost(ctx, scan, store, found.devices); err != nil {
+	if err := a.recognizeHost(ctx, scan, store, &found); err != nil {
 		return err
 	}
 	if err != nil {

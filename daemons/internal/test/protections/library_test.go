@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/fake"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/pci"
@@ -121,6 +122,20 @@ func TestLibraryAgentWithoutDevicesRefusesAnAddressThatIsNowTheHosts(t *testing.
 		if got, _ := server.Start(); slices.Contains(got, first) {
 			c.Errorf("the server starts with %v, want anything but the host's network card", got)
 		}
+		server.Delete()
+	})
+}
+
+func TestLibraryAgentWithInventedDevicesFollowsACardThatLeavesItsRule(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := c.NewHost("cn1", testcloud.Hardware{Devices: twoGPUs})
+		addFakeDriver := func(cfg *agent.Config) { cfg.Drivers = append(cfg.Drivers, fake.New(h.Name)) }
+		rule := `{"address": "` + first + `"}`
+		startPCIAgent(c, h, rule, addFakeDriver)
+		server := c.Boot(h.Provider(first))
+		shiftBuses(h)
+		startPCIAgent(c, h, rule, addFakeDriver)
+		checkStartsWith(c, server, second)
 		server.Delete()
 	})
 }
