@@ -62,6 +62,7 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)
 	c.subtest("Manual", testManual)
+	c.subtest("Repairs", testRepairs)
 	c.expectCleanAudit()
 }
 

@@ -19,6 +19,15 @@ var (
 
 func unindent(block string) string { return regexp.MustCompile(`(?m)^ +`).ReplaceAllString(block, "") }
 
+// splitCommand returns the words of a command line, without their quotes.
+func splitCommand(command string) []string {
+	args := argument.FindAllString(command, -1)
+	for i, arg := range args {
+		args[i] = strings.Trim(arg, `'"`)
+	}
+	return args
+}
+
 // page follows a page of the manual, one command after the other.
 type page struct {
 	cloud
@@ -71,9 +80,8 @@ func (p *page) runThrough(text string) string {
 func (p *page) runLine(command string) string {
 	p.T.Helper()
 	command, _, _ = strings.Cut(command, " > ")
-	args := argument.FindAllString(command, -1)
+	args := splitCommand(command)
 	for i, arg := range args {
-		args[i] = strings.Trim(arg, `'"`)
 		if value, ok := p.values[arg]; ok {
 			args[i] = value
 		}

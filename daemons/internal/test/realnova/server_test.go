@@ -35,6 +35,10 @@ var flavors = map[string][]string{
 	"mixed": {"CUSTOM_NVME", "CUSTOM_PCI", "FPGA"},
 	"four":  slices.Repeat([]string{setClass}, setSize),
 	"eight": slices.Repeat([]string{setClass}, 2*setSize),
+	"board": slices.Repeat([]string{boardClass}, len(setAddresses)),
+
+	"scrubbed": {"CUSTOM_SCRUBBED"},
+	"mirror":   {"CUSTOM_NVME", "CUSTOM_NVME"},
 }
 
 // server is a Nova server and the state that the test expects of it.
@@ -151,6 +155,9 @@ func (c cloud) createProfiles() {
 		amount := 1
 		if slices.Contains(classes, setClass) {
 			amount = setSize
+		}
+		if slices.Contains(classes, boardClass) {
+			amount = len(setAddresses)
 		}
 		for group := range slices.Chunk(classes, amount) {
 			groups = append(groups, object{"resources:" + group[0]: strconv.Itoa(amount)})

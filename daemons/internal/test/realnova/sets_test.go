@@ -18,13 +18,15 @@ import (
 const (
 	setClass = "CUSTOM_PCI_SET_4"
 	setSize  = 4
+	// boardClass is the class of one set with all of setAddresses.
+	boardClass = "CUSTOM_PCI_SET_8"
 	// firstSetGroup is the IOMMU group of the first GPU.
 	firstSetGroup = 80
 	// pageCommand is the cleanup command in docs/operator/multi-gpu.md.
 	pageCommand = "/usr/local/sbin/scrub-gpus"
 )
 
-// setAddresses are eight GPUs that only the cases of this file select. They alternate between two NUMA nodes.
+// setAddresses are eight GPUs that only the cases of sets and repairs select. They alternate between two NUMA nodes.
 var setAddresses = []string{
 	"0000:c1:00.0", "0000:c2:00.0", "0000:c3:00.0", "0000:c4:00.0", "0000:c5:00.0", "0000:c6:00.0", "0000:c7:00.0", "0000:c8:00.0",
 }
@@ -49,9 +51,8 @@ func (h *hypervisor) writeGPUMemory(guest, address string) error {
 	return os.WriteFile(file, []byte(guest), 0o600)
 }
 
-// openSetsPage returns the page on several GPUs, with a cleanup command that clears the memory of the host's GPUs. The host
-// has the page's sets from the next start of its agent until the case ends.
-func (c cloud) openSetsPage(h *host) *page {
+// installScrubber returns a cleanup command that clears the memory of the host's GPUs.
+func (c cloud) installScrubber(h *host) string {
 	script := filepath.Join(h.gpuMemory, "scrub")
 	testutil.Must(c.T, os.WriteFile(script, []byte("#!/bin/sh -e\ncd "+h.gpuMemory+"\nrm -f \"$@\"\n"), 0o700))
 	groups := filepath.Join(h.sysfs, "../dev/vfio") // the agent opens them before a cleanup
@@ -59,6 +60,13 @@ func (c cloud) openSetsPage(h *host) *page {
 	for i := range setAddresses {
 		testutil.Must(c.T, os.WriteFile(filepath.Join(groups, fmt.Sprint(firstSetGroup+i)), nil, 0o600))
 	}
+	return script
+}
+
+// openSetsPage returns the page on several GPUs, with a cleanup command that clears the memory of the host's GPUs. The host
+// has the page's sets from the next start of its agent until the case ends.
+func (c cloud) openSetsPage(h *host) *page {
+	script := c.installScrubber(h)
 	p := c.openPage("multi-gpu.md", h)
 	p.agentConfig = h.agentConfig()
 	p.steps[0][2] = strings.ReplaceAll(p.steps[0][2], pageCommand, script)
@@ -88,9 +96,9 @@ func (c cloud) expectWholeSets(s *server) {
 	testutil.Must(c.T, errorUnless(isWhole, "the cards of %s server %s by NUMA node: %v", s.flavor, s.id, perNode))
 }
 
-func (c cloud) expectClearedGPUs(h *host) {
+func (c cloud) expectClearedGPUs(h *host, addresses []string) {
 	c.T.Helper()
-	for _, address := range setAddresses {
+	for _, address := range addresses {
 		_, err := os.Stat(filepath.Join(h.gpuMemory, address))
 		testutil.Must(c.T, errorUnless(errors.Is(err, fs.ErrNotExist), "%s of %s is free but not cleared: %v", address, h.name, err))
 	}
@@ -124,8 +132,8 @@ func testSets(c cloud) {
 	c.runCase("TwoServersShareAHostAndOneIsShelved", testServersWithFourCards)
 	c.runCase("MultiCreateGivesEachServerASet", testMultiCreateWithSets)
 	c.runCase("EvacuationFailsAndThenSucceeds", testEvacuationWithSets)
-	c.expectClearedGPUs(c.cn1)
-	c.expectClearedGPUs(c.cn2)
+	c.expectClearedGPUs(c.cn1, setAddresses)
+	c.expectClearedGPUs(c.cn2, setAddresses)
 	c.expectCleanAudit()
 }
 
@@ -164,5 +172,5 @@ func testEvacuationWithSets(c cloud) {
 	c.evacuate(s)
 	c.verify()
 	c.expectWholeSets(s)
-	c.expectClearedGPUs(c.cn1)
+	c.expectClearedGPUs(c.cn1, setAddresses)
 }
