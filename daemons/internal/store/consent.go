@@ -149,7 +149,15 @@ func (t *tx) addFormerHost(ctx context.Context, c *EraseCandidate, own savedStat
 			return err
 		}
 	}
-	return nil
+	return t.addRemovedHolder(ctx, c, device)
+}
+
+// addRemovedHolder adds the last holder of a device that was retired or forgotten, and so is no twin anymore.
+func (t *tx) addRemovedHolder(ctx context.Context, c *EraseCandidate, device string) error {
+	if isStored, err := t.selectOne(ctx, new(int), "SELECT 1 FROM devices WHERE uuid = ?", device); err != nil || isStored {
+		return err
+	}
+	return t.addHolder(ctx, c, twin{UUID: device})
 }
 
 // findFormerDevices returns a drive's serial number and the devices that it had on other hosts. Erase records lead to the

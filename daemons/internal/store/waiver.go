@@ -43,7 +43,7 @@ func (s *Store) ReadWaiver(ctx context.Context, device string) (w Waiver, err er
 	return w, err
 }
 
-// listDataInstances returns the owners that the agent has recorded, and the last holders on this host and on others.
+// listDataInstances returns the owners that agents have recorded and the last holders, on this host and on others.
 func (t *tx) listDataInstances(ctx context.Context, d lockedDrive, state savedState) (instances []string, err error) {
 	twins, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
 	if err != nil {
@@ -55,10 +55,16 @@ func (t *tx) listDataInstances(ctx context.Context, d lockedDrive, state savedSt
 			return nil, err
 		}
 	}
-	for _, holder := range c.Holders {
+	if _, err := t.selectOne(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
+		return nil, err
+	}
+	if err := t.addFormerHosts(ctx, &c, d); err != nil {
+		return nil, err
+	}
+	for _, holder := range slices.Concat(c.Holders, c.Released) {
 		instances = append(instances, holder.InstanceUUID)
 	}
-	for _, owner := range state.owners() {
+	for _, owner := range slices.Concat(state.owners(), c.Unrecorded) {
 		if owner.Instance != "" {
 			instances = append(instances, owner.Instance)
 		}
