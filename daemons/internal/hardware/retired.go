@@ -25,12 +25,13 @@ type RetiredFunction struct {
 type Return struct {
 	Device   string    // the UUID that a drive gets back
 	Disabled []Address // the functions that were disabled
-	// LacksCleanup means that a function may hold a tenant's data, and that the new device has no cleanup.
+	// LacksCleanup means that a function or its relative may hold a tenant's data, and that the new device has no cleanup.
 	LacksCleanup bool
 }
 
 // TakeBack finds the retired functions of a device that is about to be stored, and ends their retirement.
 func (r *Register) TakeBack(d *reconcile.Device) (back Return) {
+	back.LacksCleanup = r.exposesRelative(d, r.Retired)
 	for _, a := range ListOwnFunctions(d) {
 		i := r.findRetired(r.describeFunction(a, d))
 		if i < 0 {
@@ -56,6 +57,43 @@ func (r *Register) TakeBack(d *reconcile.Device) (back Return) {
 	return back
 }
 
+// Exposes reports whether a device that stays could give a guest the data of a deleted one. Until the retirement, their
+// conflict withholds it. The register is that from before [Retirement.Apply].
+func (r Retirement) Exposes(d *reconcile.Device, register *Register) bool {
+	var dirty []RetiredFunction
+	for i := range r.Devices {
+		deleted := &r.Devices[i]
+		if deleted.State == reconcile.StateAvailable {
+			continue
+		}
+		for _, a := range ListOwnFunctions(deleted) {
+			dirty = append(dirty, register.describeFunction(a, deleted))
+		}
+	}
+	return register.exposesRelative(d, dirty)
+}
+
+// exposesRelative reports whether a device has no cleanup, and has the card or a virtual function of an uncleaned function.
+func (r *Register) exposesRelative(d *reconcile.Device, retired []RetiredFunction) bool {
+	if d.NeedsCleanup() {
+		return false
+	}
+	return slices.ContainsFunc(ListOwnFunctions(d), func(a Address) bool {
+		own := r.describeFunction(a, d)
+		return slices.ContainsFunc(retired, func(f RetiredFunction) bool {
+			return f.IsUncleaned && (f.isVFOf(&own) || own.isVFOf(&f))
+		})
+	})
+}
+
+func (f *RetiredFunction) isVFOf(card *RetiredFunction) bool {
+	if f.Parent == nil || card.Parent != nil {
+		return false
+	}
+	parent := RetiredFunction{Entry: Entry{Address: *f.Parent, Identity: pci.Identity{Slot: f.Slot, DSN: f.DSN, Serial: f.Serial}}}
+	return parent.compare(card) != unlike
+}
+
 // ReservesUUID reports whether a device UUID belongs to a retired drive.
 func (r *Register) ReservesUUID(device string) bool {
 	return slices.ContainsFunc(r.Retired, func(f RetiredFunction) bool { return f.Device == device })
@@ -76,6 +114,7 @@ func (r *Register) describeFunction(a Address, d *reconcile.Device) RetiredFunct
 	if own := r.find(a); own != nil {
 		card := cmp.Or(r.find(own.card()), own)
 		f.Address = *cmp.Or(own.SeenAt, &a)
+		f.Parent = own.Parent
 		f.VFIndex = own.VFIndex
 		f.IsPresent = !own.WasAbsent
 		f.Identity = pci.Identity{IDs: own.IDs, Slot: card.Slot, DriveSerial: own.DriveSerial}
@@ -183,6 +222,9 @@ func (f *follower) followRetired(former []RetiredFunction) []RetiredFunction {
 	next := slices.Clone(former)
 	for i := range next {
 		retired := &next[i]
+		if retired.Parent != nil {
+			retired.Parent = new(f.moves.Apply(*retired.Parent))
+		}
 		if !retired.IsPresent {
 			continue
 		}

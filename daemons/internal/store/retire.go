@@ -153,6 +153,9 @@ func (t *tx) retireDevices(ctx context.Context, host string, record *hardware.Re
 			return err
 		}
 	}
+	if err := t.disableExposed(ctx, host, plan, register); err != nil {
+		return err
+	}
 	plan.Apply(record, register, disabled)
 	if err := t.saveRegister(ctx, host, *register); err != nil {
 		return err

@@ -10,10 +10,10 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// The reasons why a new device is disabled.
+// The reasons why a retirement disables a device.
 const (
 	reasonWasDisabled  = "it was disabled before device retire removed its device"
-	reasonLacksCleanup = "it has not been cleaned since device retire removed its device; give its rule a cleanup_command, or clean it yourself"
+	reasonLacksCleanup = "device retire removed an uncleaned device of this card; give its rule a cleanup_command, or clean it yourself"
 )
 
 // takeBackRetired gives new devices the UUIDs that retirements demand. It returns what else applies to each device, and
@@ -31,6 +31,9 @@ func (t *tx) takeBackRetired(ctx context.Context, host string, devices []reconci
 	for i := range devices {
 		d := &devices[i]
 		back := register.TakeBack(d)
+		if slices.ContainsFunc(returns, func(r hardware.Return) bool { return r.Device == back.Device }) {
+			back.Device = "" // another controller with the same serial number has taken it
+		}
 		d.UUID = orDefault(back.Device, avoidReservedUUID(d.UUID, &register))
 		returns = append(returns, back)
 	}
@@ -64,6 +67,28 @@ func (t *tx) disableReturned(ctx context.Context, d *reconcile.Device, back hard
 	d.Suspended = true // the only field of an inserted device that makes its report reserve the new providers
 	for _, e := range splitByMember(entry, members) {
 		if err := t.appendAudit(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// disableExposed disables the remaining devices of a host that [hardware.Retirement.Exposes].
+func (t *tx) disableExposed(ctx context.Context, host string, plan hardware.Retirement, register *hardware.Register) error {
+	inventory, err := t.readInventory(ctx, host)
+	if err != nil {
+		return err
+	}
+	for i := range inventory.Devices {
+		d := &inventory.Devices[i]
+		if !plan.Exposes(d, register) {
+			continue
+		}
+		if _, err := t.exec(ctx, "UPDATE devices SET status = ?, updated_at = ? WHERE id = ?", reconcile.StatusMaintaining, t.now(), d.ID); err != nil {
+			return err
+		}
+		entry := AuditEntry{ID: uuid.NewString(), Actor: "cyborg-manage", Action: ActionDisable, Subject: d.UUID, Detail: reasonLacksCleanup}
+		if err := t.appendAudit(ctx, entry); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
@@ -59,13 +58,8 @@ func (s *session) retireDevice(ctx context.Context) error {
 	if named.Address == nil {
 		target.Device = named.Devices[0].UUID
 	}
-	if !deployment.Tool(s.cfg).Trial { // otherwise Placement is inside the conductor, and the host's next report updates it
-		if err := s.connectPlacement(ctx); err != nil {
-			return err
-		}
-		if err := s.assemble(ctx); err != nil {
-			return err
-		}
+	if err := s.assembleUnlessTrial(ctx); err != nil {
+		return err
 	}
 	retired, err := s.applyRetirement(ctx, named.Host, target)
 	if err != nil {
