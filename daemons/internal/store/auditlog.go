@@ -41,6 +41,16 @@ func (t *tx) appendAudit(ctx context.Context, e AuditEntry) error {
 	return err
 }
 
+// appendOptionalAudit is [tx.appendAudit] for a change that also works without the extension tables.
+func (t *tx) appendOptionalAudit(ctx context.Context, entries ...AuditEntry) error {
+	for _, e := range entries {
+		if err := t.appendAudit(ctx, e); err != nil {
+			return IgnoreNoExtensions(err)
+		}
+	}
+	return nil
+}
+
 // AuditLog returns all audit entries, oldest first. It returns [ErrNoExtensions] without the extension tables.
 func (s *Store) AuditLog(ctx context.Context) ([]AuditEntry, error) {
 	entries, err := queryExtension[AuditEntry](ctx, s, "AuditLog",

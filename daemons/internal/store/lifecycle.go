@@ -118,6 +118,16 @@ func (s *Store) DoubtDevice(ctx context.Context, device, reason string) error {
 	return s.withLockedDrive(ctx, "DoubtDevice", device, "", func(t *tx, d lockedDrive) error { return t.markDirty(ctx, d, reason) })
 }
 
+// DoubtDeviceAudited is [Store.DoubtDevice] for an operator. It stores the audit entry in the same transaction.
+func (s *Store) DoubtDeviceAudited(ctx context.Context, device string, audit AuditEntry) error {
+	return s.withLockedDrive(ctx, "DoubtDevice", device, "", func(t *tx, d lockedDrive) error {
+		if err := t.markDirty(ctx, d, "an operator has asked for it"); err != nil {
+			return err
+		}
+		return t.appendOptionalAudit(ctx, audit)
+	})
+}
+
 // markDirty moves an available drive to pending_cleaning.
 func (t *tx) markDirty(ctx context.Context, d lockedDrive, reason string) error {
 	if d.Request {
@@ -137,24 +147,30 @@ func (t *tx) markDirty(ctx context.Context, d lockedDrive, reason string) error 
 	return t.markPendingCleanup(ctx, d.ID)
 }
 
-// RetryCleanup moves a device from error to pending_cleaning. It fails like [Store.BeginCleanup].
-func (s *Store) RetryCleanup(ctx context.Context, device string) error {
+// RetryCleanup moves a device from error to pending_cleaning, and stores the audit entries. It fails like [Store.BeginCleanup].
+func (s *Store) RetryCleanup(ctx context.Context, device string, audit ...AuditEntry) error {
 	return s.withLockedDrive(ctx, "RetryCleanup", device, "", func(t *tx, d lockedDrive) error {
 		if isApplied, err := t.applyOperatorEvent(ctx, d, nvme.EventRetry, nvme.PendingCleaning); err != nil || !isApplied {
+			return err
+		}
+		if err := t.appendOptionalAudit(ctx, audit...); err != nil {
 			return err
 		}
 		return t.saveCleanupFailure(ctx, d, "")
 	})
 }
 
-// ForceAvailable moves a device from error to available without an erase, and stores that consent for the agent. It
-// fails like [Store.BeginCleanup].
-func (s *Store) ForceAvailable(ctx context.Context, device string) error {
+// ForceAvailable moves a device from error to available without an erase, and stores that consent for the agent and
+// the audit entries. It fails like [Store.BeginCleanup].
+func (s *Store) ForceAvailable(ctx context.Context, device string, audit ...AuditEntry) error {
 	return s.withLockedDrive(ctx, "ForceAvailable", device, "", func(t *tx, d lockedDrive) error {
 		if err := t.checkNoAllocatedTwin(ctx, d); err != nil {
 			return err
 		}
 		if led, err := t.applyOperatorEvent(ctx, d, nvme.EventForce, nvme.Available); err != nil || !led {
+			return err
+		}
+		if err := t.appendOptionalAudit(ctx, audit...); err != nil {
 			return err
 		}
 		if err := t.saveConsent(ctx, device, cyborg.ConsentForceAvailable); err != nil {

@@ -144,21 +144,23 @@ func (r *cleanupRun) clean(ctx context.Context) (err error) {
 }
 
 func (r *cleanupRun) retryCleanup(ctx context.Context) error {
-	if err := r.store.RetryCleanup(r.withDryRun(ctx), r.device.UUID); err != nil {
+	if err := r.store.RetryCleanup(r.withDryRun(ctx), r.device.UUID, r.newSchedulingEntry()); err != nil {
 		return err
 	}
-	return r.recordScheduling(ctx)
+	r.noteScheduling()
+	return nil
 }
 
 func (r *cleanupRun) cleanFreeDevice(ctx context.Context) error {
 	if err := r.assembleUnlessTrial(ctx); err != nil {
 		return err
 	}
-	if err := r.store.DoubtDevice(r.withDryRun(ctx), r.device.UUID, "an operator has asked for it"); err != nil {
+	if err := r.store.DoubtDeviceAudited(r.withDryRun(ctx), r.device.UUID, r.newSchedulingEntry()); err != nil {
 		return err
 	}
-	if err := r.recordScheduling(ctx); err != nil || r.isDryRun() || r.plane == nil {
-		return err
+	r.noteScheduling()
+	if r.isDryRun() || r.plane == nil {
+		return nil
 	}
 	if err := r.plane.Capacity.ApplyDeviceChange(ctx, r.device.UUID, nil); err != nil {
 		return fmt.Errorf("the cleanup is scheduled, but Placement is out of date until the host's next report: %w", err)
@@ -166,10 +168,13 @@ func (r *cleanupRun) cleanFreeDevice(ctx context.Context) error {
 	return nil
 }
 
-func (r *cleanupRun) recordScheduling(ctx context.Context) error {
+func (r *cleanupRun) newSchedulingEntry() store.AuditEntry {
+	return r.newAuditEntry("device clean", r.device.UUID, r.appendReason(""))
+}
+
+func (r *cleanupRun) noteScheduling() {
 	r.isNeeded = true
 	r.addLine("%s %s scheduled for another %s", r.describeDevice(), r.chooseTense("is", "would be"), r.nameCleanup())
-	return r.auditChange(ctx, "device clean", r.device.UUID, "")
 }
 
 // discardData lets the cleanup of a pending device begin although its owners may still exist.

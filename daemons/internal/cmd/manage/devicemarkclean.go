@@ -82,8 +82,9 @@ func (r *cleanupRun) confirmReplacement(ctx context.Context, functions []hardwar
 // forceAvailable ends a failed cleanup. It records the user before it changes anything.
 func (r *cleanupRun) forceAvailable(ctx context.Context) (err error) {
 	id := r.device.UUID
+	record := r.newForcedRecord(r.device, r.named.Host)
 	if r.isDryRun() {
-		return r.makeAvailable(ctx)
+		return r.makeAvailable(ctx, record)
 	}
 	logger, err := logging.NewLogger(logging.ConfigOf(r.cfg, r.Source.Program, r.Stderr))
 	if err != nil {
@@ -91,22 +92,14 @@ func (r *cleanupRun) forceAvailable(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, logger.Close()) }()
 	trail := auditTrail{file: forcedLogPath(r.cfg), log: logger.Named("cyborg.conductor.audit")}
-	record := r.newForcedRecord(r.device, r.named.Host)
 	if err := trail.write(record); err != nil {
 		return fmt.Errorf("device %s was not changed, because the audit record cannot be written: %w; "+
 			"make [DEFAULT] state_path and the file writable for this user, or run the command as their owner", id, err)
 	}
-	refused := r.makeAvailable(ctx)
+	refused := r.makeAvailable(ctx, record)
 	unwritten := trail.write(record.withOutcome(refused))
 	if refused != nil {
 		return errors.Join(refused, unwritten)
-	}
-	detail := record.Address
-	if record.Serial != "" {
-		detail = "serial number " + record.Serial
-	}
-	if err := r.auditChange(ctx, store.ActionMarkClean, id, detail+" on "+r.named.Host); err != nil {
-		fmt.Fprintln(r.Stderr, "warning:", err) // the file has the record
 	}
 	r.warnUnlessConsentPasses(ctx, "if the drive returns to error, follow the advice of cyborg-agent nvme status on its host")
 	if unwritten != nil {
@@ -116,8 +109,13 @@ func (r *cleanupRun) forceAvailable(ctx context.Context) (err error) {
 	return nil
 }
 
-func (r *cleanupRun) makeAvailable(ctx context.Context) error {
-	if err := r.store.ForceAvailable(r.withDryRun(ctx), r.device.UUID); err != nil {
+func (r *cleanupRun) makeAvailable(ctx context.Context, record forcedRecord) error {
+	detail := record.Address
+	if record.Serial != "" {
+		detail = "serial number " + record.Serial
+	}
+	entry := r.newAuditEntry(store.ActionMarkClean, r.device.UUID, r.appendReason(detail+" on "+r.named.Host))
+	if err := r.store.ForceAvailable(r.withDryRun(ctx), r.device.UUID, entry); err != nil {
 		return err
 	}
 	r.isNeeded = true

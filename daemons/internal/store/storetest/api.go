@@ -234,7 +234,7 @@ func statements(t *testing.T, target Target) {
 	c.reset()
 	ds, err := f.Insert(f.ctx, f.host, ds)
 	f.ok(err)
-	spent("insert of 256 devices", 12)
+	spent("insert of 256 devices", 13) // one of them reads the retired functions
 	var seen []reconcile.Version
 	var claims []reconcile.Claim
 	for _, d := range ds {
