@@ -139,7 +139,7 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 		return err
 	}
 	j.log.Error("device quarantined again", "reason", reason, "retry", "cyborg-manage device clean "+j.target.UUID,
-		"to_override", j.store.describeConsent(j.target.Address, pool.ForceAvailable, j.record)+" and repeat force-available")
+		"to_override", j.store.describeConsent(j.target.Address, pool.ForceAvailable, j.record)+" and repeat device mark-clean")
 	if err := j.recordOutcome(ctx, attempt, nvme.Failed, reason); err != nil {
 		return err
 	}

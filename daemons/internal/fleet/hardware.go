@@ -154,6 +154,11 @@ func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.
 			if m := b.host.Hardware.FindMismatch(address); m != nil {
 				return b.describeMismatch(b.host, m)
 			}
+			for _, m := range b.host.Hardware.Mismatches {
+				if m.Kind == hardware.Promised && m.Address == address {
+					return b.describeMismatch(b.host, &m)
+				}
+			}
 			isCause := func(f hardware.Finding) bool { return f.Address == address && f.Code == hardware.Code(cause.Code) }
 			if i := slices.IndexFunc(b.host.Hardware.Findings, isCause); i >= 0 {
 				return describeFinding(b.Host, b.host.Hardware.Findings[i])
@@ -171,7 +176,8 @@ func describeDamage(host, address string) Reason {
 }
 
 func (s *snapshot) describeMismatch(h *store.Host, m *hardware.Mismatch) Reason {
-	return newReason(Code(reconcile.CauseAddressChanged), m.Detail, s.findSite(h, m.Address.String()).adviseOnMismatch(m))
+	held := cmp.Or(m.Predecessor, &m.Address)
+	return newReason(Code(reconcile.CauseAddressChanged), m.Detail, s.findSite(h, held.String()).adviseOnMismatch(m))
 }
 
 func describeFinding(host string, f hardware.Finding) Reason {

@@ -83,6 +83,11 @@ func (s site) adviseOnMismatch(m *hardware.Mismatch) remedy.Ways {
 		return remedy.Only(remedy.Do(remedy.RemoveCause, "follow the remedy of the host's problem name_disputed, then wait for the next report"))
 	case hardware.Reselected:
 		return append(remedy.Only(remedy.Do(remedy.CorrectRule, "correct that rule and restart the agent")), adviseAcceptance(s.name, m.Address))
+	case hardware.Promised:
+		if len(s.listHolders()) == 0 {
+			return adviseStartingAgent("whose next report frees the device")
+		}
+		return append(s.adviseReplacement(), s.adviseLeaving()...)
 	case hardware.Uncleaned:
 		return s.adviseOnUncleaned()
 	case hardware.Displaced:

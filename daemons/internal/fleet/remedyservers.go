@@ -76,9 +76,12 @@ func (s site) adviseReplacement() remedy.Ways {
 	if running := slices.DeleteFunc(slices.Clone(holders), isStopped); len(running) > 0 {
 		steps = append(steps, actOnServers(running, "stop").WithNote("unless it is stopped"))
 	}
-	steps = append(steps,
-		remedy.Do(remedy.ProvideSpare, "fit a new device unless the host has an unused one of this kind"),
-		s.actOnDevice("replace"))
+	replace := s.actOnDevice("replace")
+	if isUnfinished := len(s.host.Hardware.ListPromises(&s.devices[0])) > 0; !isUnfinished {
+		steps = append(steps, remedy.Do(remedy.ProvideSpare, "fit a new device and wait for a report, unless the host has an unused one of this kind"))
+		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
+	}
+	steps = append(steps, replace)
 	for _, id := range holders { // unlike a start, a hard reboot also works in ERROR; it takes one server
 		steps = append(steps, actOnServers([]string{id}, "reboot", "--hard"))
 	}

@@ -118,15 +118,17 @@ func (s site) adviseOnChange(p reconcile.Problem) remedy.Ways {
 		complete := remedy.Only(remedy.Do(remedy.FitDevice, "put a missing member back, or fit a new one"))
 		return append(complete, remedy.NewWay(remedy.Always, regroupSet()))
 	}
-	undo := remedy.Only(remedy.Do(remedy.CorrectRule, "undo the change on the host until the device is free and clean, and restart the agent"))
+	ways := remedy.Only(remedy.Do(remedy.CorrectRule, "undo the change on the host until the device is free and clean, and restart the agent"))
 	if strings.Contains(p.Detail, "cleanup_command") { // without it, the device would wait for ever after its holder has left
-		return undo
+		return ways
 	}
-	var wait remedy.Ways
 	if len(s.listHolders()) > 0 {
-		wait = remedy.Only(remedy.Do(remedy.AwaitHolders, "let a server that works keep the device, because the change is applied once it has left"))
+		wait := remedy.Do(remedy.AwaitHolders, "let a server that works keep the device, because the change is applied once it has left")
+		ways = append(ways, remedy.NewWay(remedy.Always, wait))
+	} else if s.isSet() {
+		ways = append(ways, remedy.NewWay(remedy.MemberIsExcluded, s.actOnDevice("retire")))
 	}
-	return slices.Concat(undo, wait, s.adviseEnabling(), s.adviseLeaving())
+	return slices.Concat(ways, s.adviseEnabling(), s.adviseLeaving())
 }
 
 func (s site) adviseEnabling() (ways remedy.Ways) {

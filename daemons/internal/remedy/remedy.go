@@ -26,6 +26,8 @@ type Step struct {
 	Command []string `json:"command,omitempty"`
 	// Text describes the task, or says when and where to run the command.
 	Text string `json:"text,omitempty"`
+	// MayBeNeedless marks a command to skip if the earlier steps have ended the problem.
+	MayBeNeedless bool `json:"unless_ended,omitempty"`
 }
 
 // Do returns a step that needs no command.
@@ -67,7 +69,11 @@ func (s Step) String() string {
 	for i, word := range s.Command {
 		words[i] = shellword.Quote(word)
 	}
-	return strings.TrimSpace("run `" + strings.Join(words, " ") + "` " + s.Text)
+	text := strings.TrimSpace("run `" + strings.Join(words, " ") + "` " + s.Text)
+	if s.MayBeNeedless {
+		text += " unless the device's problems have ended"
+	}
+	return text
 }
 
 func (w Way) String() string {

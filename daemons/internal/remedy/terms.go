@@ -36,6 +36,7 @@ const Always Condition = ""
 // The conditions about devices.
 const (
 	DeviceIsGone            Condition = "the device is dead or gone for good"
+	MemberIsExcluded        Condition = "you have excluded a member of the set for good"
 	DeviceIsSame            Condition = "it is the same card"
 	StateIsAcceptable       Condition = "you accept this state"
 	DataIsExpendable        Condition = "the data on the device may be destroyed"

@@ -62,7 +62,7 @@ const (
 	// HandleLeaked means that an attach handle is in use without an ARQ.
 	// Remedy: wait; the conductor frees it once the provider has no allocations.
 	HandleLeaked Class = "handle_leaked"
-	// HandleShared means that several ARQs have one attach handle. Remedy: shelve or delete all but one of the servers,
+	// HandleShared means that several ARQs have one attach handle. Remedy: remove all but one of the servers,
 	// which erases their NVMe drives.
 	HandleShared Class = "handle_shared"
 	// BindStuck means that no conductor works on a started bind. Remedy: start a Go conductor.

@@ -140,6 +140,7 @@ func (c *Cloud) followWay(o Operator, f Followed) {
 	}
 	for i, step := range f.Way.Steps {
 		switch {
+		case step.MayBeNeedless && !c.isStillNeeded(f.Problem, step):
 		case step.Task == remedy.FollowAudit:
 			c.followAudit(o, f.Problem, step.Command)
 		case len(step.Command) > 0:
@@ -149,4 +150,13 @@ func (c *Cloud) followWay(o Operator, f Followed) {
 			c.Pass(stepTime)
 		}
 	}
+}
+
+// isStillNeeded reports whether a problem remains at the same address, or another one recommends the same command.
+func (c *Cloud) isStillNeeded(former fleet.Problem, step remedy.Step) bool {
+	c.Helper()
+	command := remedy.Run(step.Command...).String()
+	return slices.ContainsFunc(c.ListProblems(), func(p fleet.Problem) bool {
+		return p.Host == former.Host && (p.Address == former.Address || strings.Contains(p.Remedy, command))
+	})
 }

@@ -1,0 +1,140 @@
+package remedies_test
+
+import (
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+// offerSpare tells the operator that the failed device is dead, and that the host has an unused one.
+func (w *world) offerSpare() {
+	w.confirm(remedy.DeviceIsGone, remedy.ServerIsExpendable)
+	w.allow(remedy.ProvideSpare, func() {})
+}
+
+// loseHalfOfAMirror removes one of a server's two drives. The server must keep the other's data.
+func (w *world) loseHalfOfAMirror() {
+	w.addHost(testcloud.Drives(first, second))
+	s := w.boot(w.host.Provider(first), w.host.Provider(second))
+	w.Must(w.host.Drives.Write(second, []byte(tenantData), 8192))
+	w.host.PullDrive(first)
+	w.settle()
+	w.offerSpare()
+	w.expectStart(s, first, second)
+	w.expectData(second, true)
+}
+
+func (w *world) plugNewDrive() {
+	w.Must(w.host.Drives.Plug(first, nvmesim.Config{Serial: "NEW", SanitizeBlock: true}))
+}
+
+// bootOnSet returns the holder of a set whose second member the operator will give up.
+func (w *world) bootOnSet() *testcloud.Server {
+	w.addHost(describeGPUs(asSet + withCleanup))
+	w.confirm(remedy.DeviceIsGone)
+	w.allow(remedy.RegroupSet, w.dissolveSet)
+	w.expectFree(first, third)
+	return w.boot(w.host.Set(first))
+}
+
+func (w *world) dissolveSet() { w.reconfigure(selectGPUs(withCleanup) + "exclude_list = " + second) }
+
+var repairScenarios = []scenario{
+	{"free card is retired", "card_lost", func(w *world) {
+		w.addHost(describeGPUs(""))
+		w.host.PullCard(first)
+		w.confirm(remedy.DeviceIsGone)
+	}},
+	{"disabled card is retired", "missing_but_disabled", func(w *world) {
+		w.addHost(describeGPUs(""))
+		w.disableFirst()
+		w.host.PullCard(first)
+		w.confirm(remedy.DeviceIsGone)
+	}},
+	{"uncleaned dead card is retired", "card_lost", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		s := w.bootOnFirst()
+		w.host.KillCard(first)
+		w.settle()
+		s.Delete()
+		w.confirm(remedy.DeviceIsGone)
+		w.expectFree(second, third)
+	}},
+	{"card of a server in ERROR is retired", "missing_but_held", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		w.Nova.Update(w.bootOnFirst().ID, func(n *testcloud.NovaServer) { n.Status = "ERROR" })
+		w.host.PullCard(first)
+		w.confirm(remedy.DeviceIsGone, remedy.ServerIsExpendable)
+	}},
+	{"broken drive is retired", "erase_failed", func(w *world) {
+		w.failErase()
+		w.confirm(remedy.DeviceIsGone)
+		w.allow(remedy.RemoveDevice, func() { w.host.PullDrive(first) })
+	}},
+	{"dead member of a held set is retired", "card_lost set_incomplete", func(w *world) {
+		w.bootOnSet()
+		w.host.KillCard(second)
+	}},
+	{"excluded member is retired", "set_waiting", func(w *world) {
+		s := w.bootOnSet()
+		w.dissolveSet()
+		w.confirm(remedy.MemberIsExcluded)
+		w.settle()
+		s.Delete()
+	}},
+	{"holder is shelved and its former card retired", "address_changed", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		w.bootOnFirst()
+		w.refit("20b5", "20b6")
+		w.confirm(remedy.DeviceIsGone)
+		w.expectFree(first, second, third)
+	}},
+	{"dead card is replaced by a free one", "card_lost", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		w.expectStart(w.boot(w.host.Provider(first), w.host.Provider(second)), second, third)
+		w.host.KillCard(first)
+		w.offerSpare()
+	}},
+	{"card is replaced in its slot", "address_changed", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		w.expectStart(w.bootOnFirst(), first)
+		w.boot(w.host.Provider(second), w.host.Provider(third))
+		w.refit("card1", "new")
+		w.offerSpare()
+	}},
+	{"member is replaced in its slot", "set_incomplete", func(w *world) {
+		w.addHost(describeGPUs(asSet + withCleanup))
+		w.expectStart(w.boot(w.host.Set(first)), first, second, third)
+		putBack := w.host.PullCard(second)
+		w.confirm(remedy.DeviceIsGone)
+		w.allow(remedy.ProvideSpare, func() {
+			putBack()
+			w.refit("card2", "new")
+		})
+	}},
+	{"card without a cleanup is replaced in its slot", "missing_but_held", func(w *world) {
+		w.addHost(describeGPUs(""))
+		w.expectStart(w.bootOnFirst(), first)
+		putBack := w.host.PullCard(first)
+		w.allow(remedy.ProvideSpare, func() {
+			putBack()
+			w.refit("card1", "new")
+		})
+	}},
+	{"drive of a mirror is replaced", "card_lost", func(w *world) {
+		w.loseHalfOfAMirror()
+		w.allow(remedy.ProvideSpare, w.plugNewDrive)
+	}},
+	{"drive of a mirror was already replaced", "address_changed", func(w *world) {
+		w.loseHalfOfAMirror()
+		w.plugNewDrive()
+	}},
+	{"interrupted command is repeated until the drive is replaced", "address_changed", func(w *world) {
+		w.loseHalfOfAMirror()
+		w.plugNewDrive()
+		w.settle()
+		holder := w.ListHolders(w.host.Provider(first))[0].InstanceUUID
+		w.Nova.Update(holder, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		w.Manage("device", "replace", "cn1", first, "--wait", "0")
+	}},
+}
