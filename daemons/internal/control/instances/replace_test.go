@@ -304,3 +304,21 @@ func TestReplaceCanBeRepeatedAfterACrash(t *testing.T) {
 		}
 	}
 }
+
+func TestReplaceThatWasInterruptedCanBeUndone(t *testing.T) {
+	t.Parallel()
+	runMirror(t, func(b bay, s *testcloud.Server, putBack func()) {
+		b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.LaunchedAt = time.Now() })
+		b.plugBlankDrive(spareBay)
+		for writes := int32(1); b.host.Provider(spareBay).Units().Used == 0; writes++ {
+			if !b.crashReplace(writes) {
+				b.Fatal("the command has ended, want a crash after the allocation has moved")
+			}
+		}
+		putBack()
+		b.Pass(3 * time.Minute)
+		b.mustManage("arq", "restore", s.ID)
+		b.wantRestart(s, failedBay, healthyBay)
+		b.wantFree("03")
+	})
+}

@@ -2,6 +2,7 @@ package instances_test
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -160,4 +161,25 @@ func TestReplaceRefusesASpareThatDoesNotSuit(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReplaceMovesAMediatedDevice(t *testing.T) {
+	const old, spare = testcloud.MdevParent, "0000:2c:00.0"
+	hardware := testcloud.StandardHardware()
+	hardware.Devices += "\n" + spare + "  10de  1eb8  0302  nvidia  0  iommu=20 slot=20"
+	hardware.Config = strings.Replace(hardware.Config, old, old+","+spare, 1)
+	for path, node := range maps.Clone(hardware.Files) {
+		hardware.Files[strings.Replace(path, old, spare, 1)] = node
+	}
+	runBay(t, hardware, func(b bay) {
+		first := b.bootStopped(b.host.Provider(old))
+		second := b.bootStopped(b.host.Provider(old))
+		b.host.PullCard(old)
+		b.Pass(3 * time.Minute)
+		b.replaceAt(old)
+		b.mustManage("device", "retire", "cn1", old)
+		b.wantRestart(first, spare)
+		b.wantRestart(second, spare)
+		b.wantProblem()
+	})
 }
