@@ -78,8 +78,11 @@ func (t *tx) addOwner(ctx context.Context, c *EraseCandidate, device string, o c
 	if err != nil {
 		return err
 	}
+	// A replacement keeps the ARQ, so an owner that was recorded without its binding also matches the bind of the new device.
+	wasReplaced := slices.ContainsFunc(history, func(a BindRecord) bool { return a.IsReplaced() && a.isBindOf(o) })
 	for _, a := range slices.Backward(history) {
-		if !a.isBindOf(o) {
+		isOfNewDevice := wasReplaced && !a.IsReplaced() && a.DeviceUUID != device
+		if !a.isBindOf(o) || isOfNewDevice {
 			continue
 		}
 		requests, err := t.readRequests(ctx, "e.uuid = ?", a.ARQUUID)
