@@ -159,7 +159,7 @@ func (a *Agent) warnOfBindAfterGap(entry pool.Entry, before, after ownerRecord) 
 	hasNewHolder := entry.State == nvme.Allocated && len(before.Tenancies) == 0 && len(after.Tenancies) > 0
 	if hasGap && hasNewHolder {
 		a.log.Warn("device was bound before it could be cleaned again", "device", entry.Device, "instance", entry.Owner.Instance,
-			"reason", before.Gap.Describe(), "remedy", "if the card was changed, shelve or delete the server")
+			"reason", before.Gap.Describe(), "remedy", "if the card was changed, stop the server, disable the device and run cyborg-manage device replace")
 	}
 }
 

@@ -77,7 +77,7 @@ func (c Config) poolConfig() pool.Config {
 				return "run cyborg-agent nvme adopt " + address + " --serial " + serial
 			},
 			Retry:  func(device string) string { return "run cyborg-manage device clean " + device },
-			Forget: func(device string) string { return "run cyborg-manage device mark-clean " + device + " --reason TEXT" },
+			Forget: func(device string) string { return "run cyborg-manage device retire " + device },
 			Force: func(address, serial, device string) string {
 				return "erase it by other means and run cyborg-agent nvme force-available " + address + " --serial " + serial +
 					" --force and then cyborg-manage device mark-clean " + device + " --reason TEXT"

@@ -66,7 +66,7 @@ const (
 	// CodeMismatch means that Placement and the database count different free units (`host show` only).
 	CodeMismatch Code = "placement_mismatch"
 	// CodeLost means that the card of a stored device is absent or does not answer. Changing a rule or the number of VFs is
-	// no loss. The problem ends when the card returns, or with `device acknowledge`.
+	// no loss. The problem ends when the card returns, or with `device retire`.
 	CodeLost Code = "card_lost"
 	// CodePCIErrors means that the uncorrectable AER errors of a card, or of a port above it, have grown since its first report. The card
 	// stays schedulable. The problem ends with `device acknowledge`, a boot or a hot-plug.

@@ -27,12 +27,17 @@ func (s site) adviseOnFailedCleanup() remedy.Ways {
 		return ways
 	}
 	retry := remedy.NewWay(remedy.Always, remedy.Do(remedy.RemoveCause, "remove the cause of the failure"), s.actOnDevice("clean"))
-	return remedy.Ways{retry, s.adviseRetirement(removeDevice()), s.adviseManualCleanup()}
+	subject := "the device"
+	if s.isSet() {
+		subject = "every member of the set"
+	}
+	return remedy.Ways{retry, s.adviseRetirement(removeDevice()), adviseManualCleanup(subject, s.nameDevice())}
 }
 
-func (s site) adviseManualCleanup() remedy.Way {
-	declare := s.actOnDevice("mark-clean", "--reason", "cleaned-by-hand")
-	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.CleanDevice, "clean the device yourself"), declare)
+// adviseManualCleanup takes the arguments that select a device. subject must describe everything that they declare clean.
+func adviseManualCleanup(subject string, device []string) remedy.Way {
+	declare := remedy.Manage(slices.Concat([]string{"device", "mark-clean"}, device, []string{"--reason", "cleaned-by-hand"})...)
+	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.CleanDevice, "clean "+subject+" yourself"), declare)
 	return way.WithWarning("Cyborg does not check this, and a guest can read any data that is left")
 }
 
@@ -76,6 +81,14 @@ func (s site) adviseOnKeptData(cause string) (ways remedy.Ways) {
 		return remedy.Ways{discard.WithWarning("this erases the device")}
 	}
 	server := match[1]
+	if strings.Contains(cause, string(erasepolicy.WaitForTask)) {
+		ways = remedy.Only(remedy.Do(remedy.AwaitNova, "wait until Nova has finished its operation on the server"))
+	}
+	if strings.Contains(cause, string(erasepolicy.WaitForDeletion)) {
+		retirement := s.adviseRetirement(removeDevice())
+		retirement.If = remedy.DeviceIsUnwanted
+		ways = append(ways, retirement)
+	}
 	if strings.Contains(cause, "arq restore") {
 		ways = append(ways, remedy.NewWay(remedy.ServerIsOnHost, remedy.Manage("arq", "restore", server)))
 	}
@@ -86,6 +99,9 @@ func (s site) adviseOnKeptData(cause string) (ways remedy.Ways) {
 	deletion := s.adviseDeletion([]string{server})
 	if s.isDrive() {
 		deletion.ErasesDrivesOf = []string{server}
+	}
+	if len(deletion.ErasesDrivesOf) == 0 { // its drives may have lost their ARQs too, or be on another host
+		deletion.Warning += ", and erases any NVMe drives of the server"
 	}
 	return append(ways, discard.WithWarning("this erases the data of server "+server+" on this device"), deletion)
 }

@@ -102,7 +102,11 @@ func (s site) adviseOnMismatch(m *hardware.Mismatch) remedy.Ways {
 
 func (s site) adviseOnUncleaned() remedy.Ways {
 	if len(s.listHolders()) > 0 {
-		return slices.Concat(s.adviseReplacement(), remedy.Ways{s.adviseManualCleanup()}, s.adviseLeaving())
+		card := s.nameDevice()
+		if s.isSet() { // its UUID would also declare the other new members clean
+			card = []string{s.name, s.address}
+		}
+		return slices.Concat(s.adviseReplacement(), remedy.Ways{adviseManualCleanup("the new card", card)}, s.adviseLeaving())
 	}
 	if len(s.devices) == 1 && s.devices[0].State == reconcile.StateError {
 		return s.adviseOnFailedCleanup()

@@ -65,10 +65,12 @@ func (h *Host) listAdvisedHolders() (servers []string) {
 	return servers
 }
 
+func (s site) isDeleted(server string) bool { return s.servers[server].Presence == arq.ServerDeleted }
+
 // adviseReplacement returns the way that gives the holders another device, and keeps their other ones.
 func (s site) adviseReplacement() remedy.Ways {
 	holders := s.listHolders()
-	if len(holders) == 0 {
+	if len(holders) == 0 || slices.ContainsFunc(holders, s.isDeleted) {
 		return nil
 	}
 	var steps []remedy.Step
@@ -77,6 +79,9 @@ func (s site) adviseReplacement() remedy.Ways {
 		steps = append(steps, actOnServers(running, "stop").WithNote("unless it is stopped"))
 	}
 	replace := s.actOnDevice("replace")
+	if s.isDrive() {
+		replace = replace.WithNote("to give the server an empty drive in its place")
+	}
 	if isUnfinished := len(s.host.Hardware.ListPromises(&s.devices[0])) > 0; !isUnfinished {
 		steps = append(steps, remedy.Do(remedy.ProvideSpare, "fit a new device and wait for a report, unless the host has an unused one of this kind"))
 		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
@@ -94,8 +99,7 @@ func (s site) adviseLeaving() remedy.Ways {
 	if len(holders) == 0 {
 		return nil
 	}
-	isDeleted := func(id string) bool { return s.servers[id].Presence == arq.ServerDeleted }
-	if slices.ContainsFunc(holders, isDeleted) {
+	if slices.ContainsFunc(holders, s.isDeleted) {
 		return remedy.Ways{adviseAudit(remedy.Always)}
 	}
 	return append(s.adviseShelving(holders), s.adviseDeletion(holders))

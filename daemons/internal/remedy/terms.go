@@ -24,6 +24,7 @@ const (
 	RemoveCause    Task = "remove_cause"    // act on the cause that the problem or a log names
 	RemoveGuest    Task = "remove_guest"    // remove a guest's libvirt definition
 	AwaitHolders   Task = "await_holders"   // let the servers run until their owners end them
+	AwaitNova      Task = "await_nova"      // let Nova finish an operation on a server
 	FollowAudit    Task = "follow_audit"    // run the commands that the step's audit prints
 )
 
@@ -36,6 +37,7 @@ const Always Condition = ""
 // The conditions about devices.
 const (
 	DeviceIsGone            Condition = "the device is dead or gone for good"
+	DeviceIsUnwanted        Condition = "the device is not to be used again"
 	MemberIsExcluded        Condition = "you have excluded a member of the set for good"
 	DeviceIsSame            Condition = "it is the same card"
 	StateIsAcceptable       Condition = "you accept this state"

@@ -209,6 +209,6 @@ func (r *restoration) checkRivalHasLeft(ctx context.Context, rival, deployable s
 	if err != nil || isRestored {
 		return err
 	}
-	return refuse("server %s on the same host has one of its devices, %s, according to the agent; check --device, or restore or shelve that server first",
+	return refuse("server %s on the same host has one of its devices, %s, according to the agent; check --device, or restore that server first",
 		rival, deployable)
 }

@@ -283,8 +283,10 @@ func TestAdoptRefusesUsedReplacedAndCleanDrives(t *testing.T) {
 		w.want(reconcile.StateError, 1)
 		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
 		w.settle(2 * time.Minute)
-		refused("S2", "cyborg-manage device mark-clean")
-		w.Must(w.Store.ForceAvailable(w.Context(), w.Provider(slotOne).Device().UUID))
+		refused("S2", "cyborg-manage device retire")
+		if out := w.Manage("device", "retire", w.Provider(slotOne).Device().UUID); out.Code != 0 {
+			w.Fatalf("device retire: %+v, want success", out)
+		}
 		w.settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		refused("S2", "there is nothing to adopt")

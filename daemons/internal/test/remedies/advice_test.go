@@ -66,3 +66,26 @@ func TestRemedySaysWhoseDrivesItErases(t *testing.T) {
 		w.wantShown(warning+without.ID, false)
 	})
 }
+
+func TestDeletionWarnsOfDrivesThatHaveLostTheirARQs(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		s := w.bootOnFirst()
+		w.Must(s.DeleteARQs())
+		w.settle()
+		w.wantShown("erases any NVMe drives of the server", true)
+		s.Delete()
+		w.settle()
+	})
+}
+
+func TestDeletedHolderIsOfferedNoReplacement(t *testing.T) {
+	runWorld(t, func(w *world) {
+		s := w.loseHeldGPU("")
+		w.Nova.MarkDeleted(s.ID)
+		w.wantShown("device replace", false)
+		w.wantShown("cyborg-manage audit", true)
+		s.Delete()
+		w.settle()
+	})
+}

@@ -50,6 +50,29 @@ var cleanupScenarios = []scenario{
 		w.refit("card1", "new")
 		w.allow(remedy.CleanDevice, func() { w.host.Memory.Write(first, "") })
 	}},
+	{"each new member is cleaned by hand", "address_changed", func(w *world) {
+		w.addHost(describeGPUs(asSet + withCleanup))
+		w.expectStart(w.boot(w.host.Set(first)), first, second, third)
+		w.refit("card2", "new2")
+		w.settle()
+		w.refit("card3", "new3")
+		cleaned := 0
+		w.allow(remedy.CleanDevice, func() { cleaned++ })
+		w.checks = append(w.checks, func() {
+			if cleaned != 2 {
+				w.Errorf("the operator was asked to clean %d cards, want 2", cleaned)
+			}
+		})
+	}},
+	{"Nova finishes its operation", "erase_waiting", func(w *world) {
+		s := w.bootOnDrive()
+		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Task = "deleting" })
+		s.UndefineGuest()
+		w.Must(s.DeleteARQs())
+		w.Must(s.Allocate())
+		w.allow(remedy.AwaitNova, s.Delete)
+		w.expectFree(first)
+	}},
 	{"data is given up", "erase_waiting", func(w *world) {
 		s := w.bootOnDrive()
 		s.UndefineGuest()

@@ -129,6 +129,25 @@ var repairScenarios = []scenario{
 		w.loseHalfOfAMirror()
 		w.plugNewDrive()
 	}},
+	{"replaced drive returns and is retired with its data", "erase_waiting", func(w *world) {
+		w.addHost(testcloud.Drives(first, second))
+		s := w.bootOnFirst()
+		w.Must(w.host.Drives.Write(first, []byte(tenantData), 8192))
+		putBack := w.host.PullDrive(first)
+		w.settle()
+		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
+			w.Fatalf("device replace: %+v, want success", out)
+		}
+		s.DefineGuest(w.host)
+		putBack()
+		w.confirm(remedy.DeviceIsUnwanted, remedy.DataIsExpendable, remedy.ServerIsExpendable)
+		w.allow(remedy.RemoveDevice, func() {
+			w.reconfigure("[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"address\": \"" + second + "\"}")
+		})
+		w.expectStart(s, second)
+		w.expectData(first, true)
+	}},
 	{"interrupted command is repeated until the drive is replaced", "address_changed", func(w *world) {
 		w.loseHalfOfAMirror()
 		w.plugNewDrive()
