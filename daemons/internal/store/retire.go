@@ -215,17 +215,18 @@ func (t *tx) removeReportProblems(ctx context.Context, state HostState, deleted 
 func (t *tx) auditRetirement(ctx context.Context, host string, retired Retired, e AuditEntry) error {
 	reason := e.Detail
 	appendEntry := func(subject string, functions []hardware.Address) error {
-		detail := host
+		var detail strings.Builder
+		detail.WriteString(host)
 		for _, a := range functions {
 			if retired.Includes(a) {
-				detail += " " + a.String()
+				fmt.Fprintf(&detail, " %s", a)
 			}
 		}
 		for _, o := range retired.Owners[subject] {
-			detail += fmt.Sprintf(", with data of instance %s of project %s", o.Instance, o.Project)
+			fmt.Fprintf(&detail, ", with data of instance %s of project %s", o.Instance, o.Project)
 		}
 		e.Subject = subject
-		e.Detail = strings.TrimSuffix(detail+": "+reason, ": ")
+		e.Detail = strings.TrimSuffix(detail.String()+": "+reason, ": ")
 		return t.appendAudit(ctx, e)
 	}
 	if retired.Devices == nil {

@@ -30,6 +30,7 @@ type watchedHost struct {
 
 // The evidence of the two GPUs.
 func noSerials() [2]string { return [2]string{"slot=1", "slot=2"} }
+
 func withSerials() [2]string {
 	return [2]string{"slot=1 dsn=00-11-22-33-44-55-66-77", "slot=2 serial=b"}
 }
