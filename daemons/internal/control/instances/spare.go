@@ -183,7 +183,7 @@ func (x *exchange) awaitSuccessor(ctx context.Context, obstacles []string) error
 	}
 	i := slices.IndexFunc(x.site.Devices, func(d reconcile.Device) bool { return x.isSuccessor(&d) })
 	if isDue || i < 0 {
-		return &pendingError{"the agent has not reported the new hardware at " + address + " yet (for a drive, cyborg-agent nvme list says why)"}
+		return &pendingError{"the agent has not reported the new hardware at " + address + " yet (for a drive, cyborg-agent nvme status says why)"}
 	}
 	successor := &x.site.Devices[i]
 	fits := slices.ContainsFunc(successor.Deployables, func(p reconcile.Deployable) bool { return x.fits(successor, &p) })
