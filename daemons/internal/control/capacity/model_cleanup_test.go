@@ -5,7 +5,8 @@ import (
 )
 
 func (m *model) isSetDirty() bool {
-	return m.host.Memory.Read(m.locate(testcloud.Set)) != "" || m.host.Memory.Read(m.locate(testcloud.SetMate)) != ""
+	hasMate := m.units[testcloud.Set] > 1
+	return m.host.Memory.Read(m.locate(testcloud.Set)) != "" || (hasMate && m.host.Memory.Read(m.locate(testcloud.SetMate)) != "")
 }
 
 // useSet checks that a new guest finds the set clean, and writes its ID to both cards.

@@ -20,7 +20,7 @@ func (m *model) locate(device string) string {
 
 // findDeviceAt is the inverse of locate.
 func (m *model) findDeviceAt(address string) string {
-	for device := range modelUnits() {
+	for _, device := range m.listHealthy() {
 		if m.locate(device) == address {
 			return device
 		}
@@ -79,7 +79,7 @@ func (m *model) startAgentAndAwaitReport() {
 
 // checkDisabled checks that the disabled state is that of the device, and not of its address.
 func (m *model) checkDisabled() {
-	for device := range modelUnits() {
+	for _, device := range m.listHealthy() {
 		status := m.provider(device).Device().Status
 		if isDisabled := status == "maintaining"; isDisabled != m.isDisabled[device] {
 			m.Errorf("%s is at %s and has the status %q", device, m.locate(device), status)
@@ -93,6 +93,10 @@ func (m *model) startGuests() {
 		if g.isIncomplete() {
 			continue
 		}
+		if m.isDead(g.address) {
+			m.checkStartWithDeadDevice(g)
+			continue
+		}
 		own := []string{m.locate(g.address)}
 		if g.address == testcloud.TwoHandleCard {
 			own = append(own, m.locate("0000:3b:00.1"))
@@ -104,6 +108,16 @@ func (m *model) startGuests() {
 		}
 		if m.random.IntN(2) == 0 { // the others stay stopped, with their old definitions
 			g.DefineGuest(m.host)
+		}
+	}
+}
+
+// checkStartWithDeadDevice checks that a server does not get the healthy device that has taken its dead one's address.
+func (m *model) checkStartWithDeadDevice(g *guest) {
+	addresses, _ := g.Start() // a refusal is as safe as a vacant address
+	for _, device := range m.listHealthy() {
+		if slices.Contains(addresses, m.locate(device)) {
+			m.Errorf("the server of the dead %s starts with %s", g.address, device)
 		}
 	}
 }

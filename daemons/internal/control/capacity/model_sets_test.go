@@ -6,7 +6,7 @@ import (
 
 // provider returns the provider of a device.
 func (m *model) provider(address string) testcloud.Provider {
-	if address == testcloud.Set {
+	if address == testcloud.Set && m.units[address] > 1 {
 		return m.host.Set(m.locate(address))
 	}
 	return m.host.Provider(m.locate(address))
@@ -33,9 +33,4 @@ func (m *model) checkSet() {
 }
 
 // isIncomplete reports whether a guest lacks one of its ARQs.
-func (g *guest) isIncomplete() bool {
-	if g.address == testcloud.Set {
-		return len(g.ARQs()) < modelUnits()[testcloud.Set]
-	}
-	return len(g.ARQs()) == 0
-}
+func (g *guest) isIncomplete() bool { return len(g.ARQs()) < max(1, g.boundARQs) }

@@ -3,7 +3,6 @@ package capacity_test
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"path/filepath"
@@ -30,12 +29,15 @@ var (
 // modelConfig suspends the devices of the host when it becomes stale.
 const modelConfig = "[conductor]\nsuspend_stale_hosts = true\n"
 
-// TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, renumberings, outages and
-// crashes on two conductors.
+// TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, renumberings, dead cards,
+// repairs, outages and crashes on two conductors.
 //
 // No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive or set with a
 // guest's data is schedulable and no unit is bound twice. Once quiet, every unit that Placement offers can be bound,
 // every other unit has a cause that still holds, and all views agree.
+//
+// A run ends by following the printed remedies, within [testcloud.Host.ForbidLosses]. Then no problem remains, every healthy
+// device is used or free, and every server starts.
 func TestRandomEvents(t *testing.T) {
 	t.Parallel()
 	n := *runs
@@ -63,6 +65,9 @@ type model struct {
 	isDrained  bool
 	isAgentUp  bool
 	secrets    [][]byte
+	units      map[string]int // of each device that is not retired
+	failure    *failure
+	retired    []string // cards
 }
 
 // guest is a server that Nova knows, with the unit that it was scheduled to.
@@ -70,6 +75,7 @@ type guest struct {
 	*testcloud.Server
 	address       string
 	hasAllocation bool
+	boundARQs     int
 }
 
 // modelUnits returns the number of units of each provider, by address.
@@ -93,9 +99,9 @@ func relativesOf(address string) []string {
 
 func newModel(c *testcloud.Cloud, seed uint64) *model {
 	return &model{
-		Cloud: c, random: rand.New(rand.NewPCG(seed, 1)), isDisabled: map[string]bool{}, isAgentUp: true,
+		Cloud: c, random: rand.New(rand.NewPCG(seed, 1)), isDisabled: map[string]bool{}, isAgentUp: true, units: modelUnits(),
 		conductors: []*testcloud.Process{c.Conductor, c.StartConductor(testcloud.ProcessOptions{})},
-		host:       c.AddHost("cn1", testcloud.StandardHardware()),
+		host:       c.AddHost("cn1", describeHardware()),
 	}
 }
 
@@ -109,27 +115,34 @@ func (m *model) run() {
 		m.checkSafety()
 	}
 	m.Logf("quiet periods by the last event: %d", m.host.CountQuietPeriods())
-	m.endOutages()
-	m.Pass(3 * time.Minute)
+	if m.failure == nil {
+		m.endOutages()
+		m.Pass(3 * time.Minute)
+		m.checkQuiet()
+	}
+	m.repair()
+	m.Pass(cleanupTime)
 	m.checkQuiet()
+	m.returnToService()
+	m.Pass(cleanupTime)
+	m.checkRepaired()
 	for len(m.guests) > 0 {
 		m.deleteGuest(m.guests[0])
 	}
-	for len(m.strays) > 0 {
-		m.undefineStray()
-	}
-	if m.isDrained {
-		m.toggleDrain()
-	}
-	m.Pass(time.Minute + 5*time.Second) // a period, and the cleanup after a stray guest
-	m.checkQuiet()
+	m.Pass(cleanupTime)
+	m.checkRepaired()
 	m.host.AwaitQuietPeriod()
 	m.checkQuiet()
 }
 
+// cleanupTime covers a period, and the cleanup after a guest that it finds gone.
+const cleanupTime = time.Minute + 5*time.Second
+
 func (m *model) pickAddress() string {
-	addresses := slices.Sorted(maps.Keys(modelUnits()))
-	addresses = append(addresses, testcloud.MdevParent, testcloud.Set) // twice as often
+	addresses := append(m.listHealthy(), testcloud.MdevParent) // twice as often, like the set
+	if !m.isDead(testcloud.Set) {
+		addresses = append(addresses, testcloud.Set)
+	}
 	return addresses[m.random.IntN(len(addresses))]
 }
 
@@ -159,6 +172,7 @@ func (m *model) listEvents() []event {
 		{2, m.crashConductor},
 		{1, m.renumber},
 		{1, m.startGuests},
+		{3, m.breakOrRepair},
 		{4, m.letHostGoQuiet},
 	}
 }
@@ -243,16 +257,22 @@ func (m *model) bootGuests() {
 			continue
 		}
 		g.DefineGuest(m.host)
-		if g.address == testcloud.Set {
-			m.useSet(g)
+		g.boundARQs = len(g.ARQs())
+		m.useDevice(g)
+	}
+}
+
+// useDevice checks that a guest finds its new device clean, and writes to it.
+func (m *model) useDevice(g *guest) {
+	switch g.address {
+	case testcloud.Set:
+		m.useSet(g)
+	case testcloud.Drive:
+		if m.isDriveDirty() {
+			m.Error("a guest got the drive with earlier data")
 		}
-		if g.address == testcloud.Drive {
-			if m.isDriveDirty() {
-				m.Error("a guest got the drive with earlier data")
-			}
-			m.secrets = append(m.secrets, []byte("written by "+g.ID))
-			m.Must(m.host.Drives.Write(m.locate(g.address), m.secrets[len(m.secrets)-1], 8192))
-		}
+		m.secrets = append(m.secrets, []byte("written by "+g.ID))
+		m.Must(m.host.Drives.Write(m.locate(g.address), m.secrets[len(m.secrets)-1], 8192))
 	}
 }
 
@@ -349,12 +369,17 @@ func (m *model) isDriveDirty() bool {
 func (m *model) checkSafety() {
 	m.checkSet()
 	m.checkSetCleanup()
+	m.checkDriveData()
 	if units := m.provider(testcloud.Drive).Units(); units.Reserved < units.Total && m.isDriveDirty() {
 		m.Errorf("the drive holds a guest's data and is not reserved: %+v", units)
 	}
 	isHeld := map[string]bool{}
-	for address := range modelUnits() {
-		for _, h := range m.provider(address).Device().Deployables[0].Handles {
+	for _, address := range m.listHealthy() {
+		deployables := m.provider(address).Device().Deployables
+		if deployables == nil {
+			m.Fatalf("the healthy %s has no device at %s", address, m.locate(address))
+		}
+		for _, h := range deployables[0].Handles {
 			if isHeld[address] = isHeld[address] || len(h.ARQs) > 0; len(h.ARQs) > 1 {
 				m.Errorf("a handle of %s is bound to %v", address, h.ARQs)
 			}
@@ -388,7 +413,7 @@ func (m *model) expectFree(address string) int {
 	if address == testcloud.Set && m.countOccupied(address) > 0 {
 		return 0
 	}
-	return max(0, modelUnits()[address]-m.countOccupied(address))
+	return max(0, m.units[address]-m.countOccupied(address))
 }
 
 func (m *model) checkQuiet() {
@@ -399,7 +424,7 @@ func (m *model) checkQuiet() {
 		device := m.findDeviceAt(d.Address)
 		p := m.provider(device)
 		units, want := p.Units(), m.expectFree(device)
-		if units.Total != modelUnits()[device] || units.Free() != want {
+		if units.Total != m.units[device] || units.Free() != want {
 			m.Errorf("%s: Placement has %+v, want %d free; reasons: %v", d.Address, units, want, d.Reasons)
 		}
 		if d.Units.Unschedulable > 0 && len(d.Reasons) == 0 {
