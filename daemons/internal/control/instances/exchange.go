@@ -117,6 +117,10 @@ func (x *exchange) apply(ctx context.Context, s *spare) error {
 		x.addResult(s.bound)
 		return nil
 	}
+	// A deletion or a shelve before the allocation was read would not make the write fail.
+	if _, err := x.readStoppedServer(ctx, x.server.ID); err != nil {
+		return err
+	}
 	if err := x.writeAllocation(ctx, x.server.ID, repair); err != nil {
 		return fmt.Errorf("move the allocation: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -147,11 +148,19 @@ func TestReplaceKeepsTheDataOfADriveThatReturns(t *testing.T) {
 			b.plugBlankDrive(spareBay)
 			b.replaceAt(failedBay)
 		},
+		"long absent": func(b bay, _ *testcloud.Server) {
+			b.plugBlankDrive(spareBay)
+			b.replaceAt(failedBay)
+			b.Pass(70 * time.Minute) // the erase of a missing drive would fail after an hour
+		},
 		"retired": func(b bay, _ *testcloud.Server) {
 			b.plugBlankDrive(spareBay)
 			b.replaceAt(failedBay)
 			b.mustManage("device", "retire", "cn1", failedBay)
 		},
+	}
+	if testing.Short() {
+		delete(replacements, "long absent")
 	}
 	consents := map[string]func(bay, *testcloud.Server){
 		"deletion": func(_ bay, s *testcloud.Server) { s.Delete() },
@@ -185,6 +194,7 @@ func TestReplaceKeepsTheDataOfADriveThatReturns(t *testing.T) {
 func TestReplaceWithholdsAnOldDriveThatHasMadeWay(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b bay, s *testcloud.Server, putBack func()) {
+		serial := store.SerialOf(b.host.Provider(failedBay).Device().VendorBoardInfo)
 		b.plugBlankDrive(failedBay)
 		b.replaceAt(failedBay)
 		b.Must(b.host.Drives.Move(map[string]string{failedBay: spareBay}))
@@ -202,6 +212,15 @@ func TestReplaceWithholdsAnOldDriveThatHasMadeWay(t *testing.T) {
 				b.Errorf("host show: %s, want %q", shown, want)
 			}
 		}
+		b.host.AdoptDrive(failedBay, serial)
+		b.Pass(15 * time.Minute)
+		b.wantFree()
+		if !b.host.Drives.Holds(failedBay, mirroredData()) {
+			b.Error("the adoption has erased the old drive while its server exists")
+		}
+		s.Delete()
+		b.Pass(10 * time.Minute)
+		b.wantFree("01", "02", "03")
 	})
 }
 
@@ -271,11 +290,16 @@ func (b bay) crashReplace(writes int32) (hasCrashed bool) {
 	crash.writesLeft.Store(writes)
 	tool.Transport = crash
 	tool.DatabaseFault = crash.failDatabase
+	b.replaceWithTool(tool)
+	return crash.writesLeft.Load() <= 0
+}
+
+func (b bay) replaceWithTool(tool manage.Tool) string {
 	var output bytes.Buffer
 	tool.Main(b.Context(), service.Invocation{
 		Args: []string{"--config-file", b.ConfigFile, "device", "replace", "cn1", failedBay}, Hostname: "operator", Stdout: &output, Stderr: &output,
 	})
-	return crash.writesLeft.Load() <= 0
+	return output.String()
 }
 
 func TestReplaceCanBeRepeatedAfterACrash(t *testing.T) {
@@ -319,6 +343,24 @@ func TestReplaceThatWasInterruptedCanBeUndone(t *testing.T) {
 		b.Pass(3 * time.Minute)
 		b.mustManage("arq", "restore", s.ID)
 		b.wantRestart(s, failedBay, healthyBay)
+		b.wantFree("03")
+	})
+}
+
+func TestReplaceKeepsTheAllocationOfAServerThatHasJustStarted(t *testing.T) {
+	t.Parallel()
+	runMirror(t, func(b bay, s *testcloud.Server, _ func()) {
+		b.plugBlankDrive(spareBay)
+		tool := b.Tool()
+		tool.DatabaseFault = func(at store.Point) error {
+			if at.Op == "ReplaceDevice" { // first in the rehearsal
+				b.setStatus(s, "SHUTOFF", "powering-on")
+			}
+			return nil
+		}
+		if output := b.replaceWithTool(tool); !strings.Contains(output, "powering-on") {
+			b.Errorf("device replace: %s, want a refusal that names the task", output)
+		}
 		b.wantFree("03")
 	})
 }

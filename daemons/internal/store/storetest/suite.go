@@ -77,6 +77,7 @@ var cases = []testCase{
 	{"a stale withholding is not saved", testWithholdings},
 	{"a census moves devices", testCensusMovesDevices},
 	{"a retired drive returns with its owner", testRetiredDriveReturns},
+	{"a replacement moves an ARQ once", testReplaceDevice},
 	{"a set is disabled while a member is", testDisabledMembers},
 	{"repairs are audited in their transaction", testRepairsAreAudited},
 	{"a dispute lasts until a hand-over", testDisputeLastsUntilAHandOver},

@@ -1,0 +1,44 @@
+package storetest
+
+import (
+	"database/sql/driver"
+	"errors"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+func testReplaceDevice(t *testing.T, target Target) {
+	var in injector
+	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = in.fault })
+	drives := f.insert(f.nvmeDevice(1), f.nvmeDevice(2), f.nvmeDevice(3))
+	failed, taken, spare := drives[0], drives[1], drives[2]
+	requests := f.requests(2)
+	f.completeBinds(f.bindTo(requests[0], failed.Deployables[0]), f.bindTo(requests[1], taken.Deployables[0]))
+	q, err := f.Request(f.ctx, requests[0].UUID)
+	f.ok(err)
+	plan := store.Replacement{
+		Host: f.host, Failed: &failed, Requests: []arq.Request{q}, Provider: taken.Deployables[0].Offer,
+		Audit: newAuditEntry("device replace", failed.UUID),
+	}
+	_, err = f.ReplaceDevice(f.ctx, plan)
+	if _, isRefused := errors.AsType[*store.RestoreError](err); !isRefused {
+		t.Fatalf("ReplaceDevice() with another instance's drive: %v, want a refusal", err)
+	}
+
+	plan.Provider = spare.Deployables[0].Offer
+	_, err = f.ReplaceDevice(store.WithDryRun(f.ctx), plan)
+	f.ok(err)
+	in.set(first(1, store.StageCommitted, driver.ErrBadConn))
+	_, err = f.ReplaceDevice(f.ctx, plan)
+	f.ok(err)
+	if last := f.readLastSet(q.InstanceUUID); len(last) != 1 || last[0].DeviceUUID != spare.UUID {
+		t.Errorf("the instance has %+v, want only device %s", last, spare.UUID)
+	}
+	candidate, err := f.EraseCandidate(f.ctx, failed.UUID)
+	f.ok(err)
+	if len(candidate.Holders) != 1 || !candidate.Holders[0].IsReplaced() {
+		t.Errorf("the old drive has the holders %+v, want one replaced bind", candidate.Holders)
+	}
+}
