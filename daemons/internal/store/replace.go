@@ -128,9 +128,7 @@ func (t *tx) releaseReplaced(ctx context.Context, q arq.Request) (out arq.Releas
 	if err := t.ensureBindRecords(ctx, q); err != nil {
 		return out, err
 	}
-	// An agent may know the owner by an earlier bind of the same handle, which arq restore has repeated.
-	if _, err := t.exec(ctx, "UPDATE go_cyborg_assignments SET set_size = ? WHERE instance_uuid = ? AND handle_uuid = ? AND erases = 0",
-		replacedSetSize, q.InstanceUUID, q.Handle.UUID); err != nil {
+	if err := t.markReplaced(ctx, q.InstanceUUID, q.Handle.UUID); err != nil {
 		return out, err
 	}
 	if out.Settlement, err = t.releaseHandle(ctx, &q, arq.LeaveDelete); err != nil {
@@ -140,6 +138,18 @@ func (t *tx) releaseReplaced(ctx context.Context, q arq.Request) (out arq.Releas
 	q.Handle = nil
 	q.DeployableID = 0
 	return out, t.saveRequest(ctx, &q, q.UpdatedAt)
+}
+
+// markReplaced marks all unerased binds of an instance to the handles. An agent may know the owner by an earlier bind, which
+// arq restore has repeated.
+func (t *tx) markReplaced(ctx context.Context, instance string, handles ...string) error {
+	for _, handle := range handles {
+		if _, err := t.exec(ctx, "UPDATE go_cyborg_assignments SET set_size = ? WHERE instance_uuid = ? AND handle_uuid = ? AND erases = 0",
+			replacedSetSize, instance, handle); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // bindReplacement completes a bind at once, because the server is stopped and nothing waits for the host.

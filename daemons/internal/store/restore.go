@@ -22,6 +22,8 @@ type Restoration struct {
 	Current []arq.Request
 	// Observed means that Devices come from the host and Placement, because the database has lost their bind records.
 	Observed bool
+	// Replaced lists the UUIDs of the attach handles that the instance has left by a replacement which such a database lacks.
+	Replaced []string
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder
 	Audit  AuditEntry
@@ -94,6 +96,9 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 	}
 	if !isSameRequests(current, r.Current) {
 		return out, &RestoreError{Reason: "the ARQs of the instance have changed meanwhile; run the command again"}
+	}
+	if err := t.markReplaced(ctx, r.InstanceUUID, r.Replaced...); err != nil {
+		return out, err
 	}
 	if out.Released, err = t.deleteStale(ctx, r); err != nil {
 		return out, err

@@ -71,10 +71,7 @@ func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Devi
 	if i := slices.IndexFunc(c.profiles, func(p store.Profile) bool { return p.Name == r.server.Flavor.Profile() }); i >= 0 {
 		c.profile = c.profiles[i]
 	}
-	r.view, err = r.AskHost(ctx, r.Host)
-	if err != nil {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the agent of %s gave no complete answer: %v", r.Host, err))
-	}
+	r.readView(ctx)
 	c.owners = r.view.Owners
 	for _, q := range filterBound(r.plan.Current) {
 		if !r.record.isOutdated && q.Handle != nil && hasProvider(r.tree, q.DeviceRPUUID) {

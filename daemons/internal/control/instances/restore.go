@@ -22,7 +22,7 @@ type Restorer struct {
 	Store    *store.Store
 	Cloud    Cloud
 	Capacity *capacity.Writer
-	// AskHost is called only for a server whose record is missing or outdated. It may return a partial view with an error.
+	// AskHost is called only for a server whose record is missing, outdated or in question. It may return a partial view with an error.
 	AskHost func(ctx context.Context, host string) (HostView, error)
 }
 
@@ -59,9 +59,9 @@ type restoration struct {
 	record  record
 	plan    store.Restoration
 	exposed []*reconcile.Device
-	// Only rebuild sets the remaining fields.
 	view    HostView
-	planned []reconcile.Handle // the attach handles of plan
+	hasView bool               // the host has been asked
+	planned []reconcile.Handle // the attach handles of a rebuilt plan
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
@@ -183,6 +183,18 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if r.record.isOutdated || !r.record.isComplete {
 		return r.rebuild(ctx)
 	}
+	wasReplaced, err := r.hasLostReplacement(ctx)
+	if err != nil {
+		return err
+	}
+	if wasReplaced {
+		return r.rebuildReplaced(ctx)
+	}
+	return r.planRecorded()
+}
+
+// planRecorded takes the devices from a current record.
+func (r *restoration) planRecorded() error {
 	if len(r.Devices) > 0 {
 		r.Warnings = append(r.Warnings, "--device is ignored, because the database has a current record of the server's devices")
 	}

@@ -1,0 +1,96 @@
+package instances
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// hasLostReplacement reports whether the database predates a [Restorer.Replace], which Nova's timeline does not show. That
+// is so if the server uses a device that the database has never given it.
+func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
+	rows, err := r.Store.Fleet(ctx, store.FleetQuery{Host: r.Host})
+	if err != nil {
+		return false, err
+	}
+	host := rows.OnlyHost()
+	if !r.isRecordQuestioned(host) {
+		return false, nil
+	}
+	history, err := r.Store.BindHistory(ctx, r.server.ID)
+	if err != nil {
+		return false, err
+	}
+	r.readView(ctx)
+	return slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
+		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
+		return !wasBound && r.isUseConfirmed(host, &d)
+	}), nil
+}
+
+// isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.
+func (r *restoration) isRecordQuestioned(host *store.Host) bool {
+	for provider := range r.record.units {
+		if !r.record.hasProvider(provider) {
+			return true
+		}
+	}
+	isServer := func(g reconcile.Guest) bool { return strings.EqualFold(g.Instance, r.server.ID) }
+	isDefinedOtherwise := len(r.plan.Current) > 0 && slices.ContainsFunc(host.Guests, isServer)
+	return len(r.Devices) > 0 || isDefinedOtherwise
+}
+
+// isUseConfirmed demands two witnesses, because a definition can be stale, and an interrupted replacement leaves an allocation.
+func (r *restoration) isUseConfirmed(host *store.Host, d *reconcile.Device) bool {
+	instance := strings.ToLower(r.server.ID)
+	defined := r.view.Guests[instance]
+	alternatives, isUncertain := r.view.Uncertain[instance]
+	if d.Type == arq.DeviceTypeNVMe {
+		names := slices.Concat(r.Devices, defined, slices.Concat(alternatives...))
+		isNamed := func(p reconcile.Deployable) bool { return hasNamedHandle(&p, names) }
+		return r.view.Owners[d.UUID] == instance && slices.ContainsFunc(d.Deployables, isNamed)
+	}
+	if len(host.Hardware.Mismatches) > 0 { // both witnesses may mean the card that had the address before
+		return false
+	}
+	return slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
+		isConfirmedByPlacement := !isUncertain && r.record.units[p.Provider()] > 0
+		isConfirmed := isConfirmedByPlacement || hasNamedHandle(&p, r.Devices)
+		return isConfirmed && hasNamedHandle(&p, defined)
+	})
+}
+
+// readView asks the agent of the server's host, once.
+func (r *restoration) readView(ctx context.Context) {
+	if r.hasView {
+		return
+	}
+	r.hasView = true
+	var err error
+	if r.view, err = r.AskHost(ctx, r.Host); err != nil {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the agent of %s gave no complete answer: %v", r.Host, err))
+	}
+}
+
+// rebuildReplaced is [restoration.rebuild] after a lost replacement. The drives that the server has left keep their data.
+func (r *restoration) rebuildReplaced(ctx context.Context) error {
+	r.record.isOutdated = true
+	// The allocation of a recorded device may be as old as the record.
+	maps.DeleteFunc(r.record.units, func(provider string, _ int) bool { return r.record.hasProvider(provider) })
+	if err := r.rebuild(ctx); err != nil {
+		return err
+	}
+	for _, former := range r.record.devices {
+		isKept := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == former.HandleUUID })
+		if !isKept {
+			r.plan.Replaced = append(r.plan.Replaced, former.HandleUUID)
+		}
+	}
+	return nil
+}
