@@ -41,7 +41,7 @@ func (t Tool) deviceAcknowledgeCommand() cli.Command {
 	return cli.Command{
 		Use: "acknowledge" + deviceArguments, Short: "Accept a card's loss, errors, narrow link or selection at a new address",
 		Long:    "The command changes no device. Further errors, or another link width, raise a new problem. It is audited.",
-		Example: Program + " device acknowledge compute-1 0000:3b:00.0 --reason 'removed for good'", MinArgs: 1, MaxArgs: 2,
+		Example: Program + " device acknowledge compute-1 0000:3b:00.0 --reason 'link checked'", MinArgs: 1, MaxArgs: 2,
 		Flags: changeFlags(),
 		Run:   t.withStore((*session).acknowledgeCard),
 	}
