@@ -3,6 +3,7 @@ package hardware
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/internal/placeholder"
 	"github.com/go-cyborg/cyborg/pci"
@@ -88,6 +89,11 @@ func (r *Register) exposesRelative(d *reconcile.Device, retired []RetiredFunctio
 
 func (f *RetiredFunction) isVFOf(card *RetiredFunction) bool {
 	if f.Parent == nil || card.Parent != nil {
+		return false
+	}
+	vendor, _, hasVendor := strings.Cut(f.IDs, ":")
+	cardVendor, _, hasCardVendor := strings.Cut(card.IDs, ":")
+	if hasVendor && hasCardVendor && vendor != cardVendor { // a virtual function has its card's vendor
 		return false
 	}
 	parent := RetiredFunction{Entry: Entry{Address: *f.Parent, Identity: pci.Identity{Slot: f.Slot, DSN: f.DSN, Serial: f.Serial}}}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
@@ -265,4 +266,13 @@ func (m *model) checkDriveData() {
 			m.Errorf("server %s has lost the data on its drive", g.ID)
 		}
 	}
+}
+
+// In this run a card with virtual functions moves to the address of a dead drive, which is then retired.
+func TestRetiredDriveDisablesNoCardAtItsFormerAddress(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a seeded run takes seconds")
+	}
+	const seed = 58
+	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
 }
