@@ -15,7 +15,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
-	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -82,7 +81,7 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 	}
 	h.AgentResponds = agentErr == nil || isOlderAgent(agentErr)
 	s.addDrives(h, drives)
-	h.addMismatches()
+	s.addMismatches(h)
 	return h, nil
 }
 
@@ -123,13 +122,13 @@ func (r *Reader) addInventory(ctx context.Context, p *Provider) error {
 	return nil
 }
 
-func (h *HostDetails) addMismatches() {
+func (s *snapshot) addMismatches(h *HostDetails) {
 	for _, d := range h.Devices {
 		for _, p := range d.Providers {
 			if v := p.Placement; v != nil && v.Free != p.Units.Free {
 				detail := fmt.Sprintf("free units of %s: %d in the database, %d in Placement (total %d, reserved %d, allocated %d)",
 					p.Name, p.Units.Free, v.Free, v.Total, v.Reserved, v.Used)
-				h.addProblem(d.Address, newReason(CodeMismatch, detail, remedy.Ways{adviseAudit(remedy.DifferenceIsUnexplained)}))
+				h.addProblem(d.Address, newReason(CodeMismatch, detail, s.findSite(s.OnlyHost(), d.Address).adviseOnDifference(p)))
 			}
 		}
 	}

@@ -138,3 +138,16 @@ func (s site) adviseAdoption(drive cyborgrpc.DriveStatus, hasFailed bool) remedy
 	keep := remedy.Only(remedy.Do(remedy.CorrectRule, "to keep its data, exclude the drive from [nvme] device_spec and restart the agent"))
 	return append(keep, adopt.WithWarning("this erases the drive"))
 }
+
+// adviseOnDifference returns the remedy for a provider whose free units differ in Placement. The audit has no command for the
+// reservation of a device with a cleanup, because that can be the only trace of a guest that a restored database has lost.
+func (s site) adviseOnDifference(p Provider) remedy.Ways {
+	ways := remedy.Ways{adviseAudit(remedy.DifferenceIsUnexplained)}
+	hasCleanup := slices.ContainsFunc(s.devices, func(d reconcile.Device) bool { return d.NeedsCleanup() })
+	isOnlyReserved := p.Units.Free > 0 && p.Placement.Reserved > 0 && p.Placement.Used == 0
+	if !hasCleanup || !isOnlyReserved {
+		return ways
+	}
+	release := remedy.NewWay(remedy.ReservationIsLeftOver, remedy.Manage("provider", "sync", p.Name))
+	return append(ways, release.WithWarning("new servers can then get the device without another cleanup"))
+}

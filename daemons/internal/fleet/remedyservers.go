@@ -83,7 +83,8 @@ func (s site) adviseReplacement() remedy.Ways {
 		replace = replace.WithNote("to give the server an empty drive in its place")
 	}
 	if isUnfinished := len(s.host.Hardware.ListPromises(&s.devices[0])) > 0; !isUnfinished {
-		steps = append(steps, remedy.Do(remedy.ProvideSpare, "fit a new device and wait for a report, unless the host has an unused one of this kind"))
+		const fit = "fit a new device in its slot or one that no device lists, and wait for a report, unless the host has an unused one of this kind"
+		steps = append(steps, remedy.Do(remedy.ProvideSpare, fit))
 		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
 	}
 	steps = append(steps, replace)

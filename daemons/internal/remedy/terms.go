@@ -43,6 +43,7 @@ const (
 	StateIsAcceptable       Condition = "you accept this state"
 	DataIsExpendable        Condition = "the data on the device may be destroyed"
 	DifferenceIsUnexplained Condition = "no server is being built and no reservation is intended"
+	ReservationIsLeftOver   Condition = "no reservation is intended, the audit names no server, and the host has reported since any restore"
 	OperationHasEnded       Condition = "the operation has ended on the host"
 )
 

@@ -83,6 +83,13 @@ var hostScenarios = []scenario{
 		w.confirm(remedy.DifferenceIsUnexplained)
 		w.expectFree(first, second, third)
 	}},
+	{"reservation of a clean drive is removed", "placement_mismatch", func(w *world) {
+		w.addHost(testcloud.Drives(first))
+		w.settle()
+		w.host.Provider(first).SetInventory(1, 1)
+		w.confirm(remedy.ReservationIsLeftOver)
+		w.expectFree(first)
+	}},
 	{"abandoned programming is released", "operation_unknown", func(w *world) {
 		w.reportCards(testcloud.Card{Type: "FPGA", Class: "FPGA", Driver: "INTEL"})
 		_, _, err := w.Store.ProgramDeployable(w.Context(), w.host.Card(0).Device().Deployables[0].UUID)
