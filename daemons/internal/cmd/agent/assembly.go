@@ -96,7 +96,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	exportHostNames(a.Registry, names)
 	endpoint := newEndpoint(runner, names, newImageFetcher(a.Config, c.Logger))
-	handleListDrives(endpoint, names, metrics.driver.Load())
+	handleListDrives(endpoint, names, findDriveLister(loaded))
 	handleListGuests(endpoint, names, guestDir)
 	return runner, endpoint, nil
 }
