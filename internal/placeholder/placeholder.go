@@ -20,3 +20,6 @@ func Next(a pci.Address) pci.Address {
 	}
 	return a
 }
+
+// Includes reports whether an address is a placeholder.
+func Includes(a pci.Address) bool { return a.Domain >= lowestDomain }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/internal/placeholder"
@@ -112,7 +113,23 @@ func (m *Manager) isMoveContradicted(from, to location) bool {
 		return occupant.Serial != to.serial
 	}
 	remaining, _ := m.cfg.findDrive(from.address)
-	return remaining.Serial == from.serial
+	if remaining.Serial != "" {
+		return remaining.Serial == from.serial
+	}
+	return m.leadsToVacantSlot(from, to)
+}
+
+// leadsToVacantSlot reports whether a move would take the state from a function that exists to one that does not. A drive
+// that a guest uses shows no serial number, so nothing else keeps its owners at its address.
+func (m *Manager) leadsToVacantSlot(from, to location) bool {
+	if target, err := pci.ParseAddress(to.address); err != nil || placeholder.Includes(target) {
+		return false
+	}
+	found, _, _ := m.cfg.Scanner.Scan() // an error is no evidence
+	isPresent := func(l location) bool {
+		return slices.ContainsFunc(found, func(d pci.Device) bool { return d.Address.String() == l.address })
+	}
+	return isPresent(from) && !isPresent(to)
 }
 
 // checkListing returns a [*RefusedError] if the job's device no longer stands for its drive. A ledger that was restored from a
