@@ -62,18 +62,22 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 		p.complain("a chain of records is broken:\n" + out.Stdout)
 	}
 	for _, s := range p.servers {
-		for address, d := range p.drives {
+		for _, d := range p.drives {
 			secret := []byte("written by " + s.ID)
 			if !slices.ContainsFunc(d.secrets, func(written []byte) bool { return bytes.Equal(written, secret) }) {
 				continue
 			}
-			isErased := p.Provider(address).Device().State == reconcile.StateAvailable
+			isErased := !slices.ContainsFunc(p.disks[s.ID], p.isUnavailable)
 			// A later erase replaces a lost record, but not if another server had the drive in between.
 			isLastUser := bytes.Equal(d.secrets[len(d.secrets)-1], secret)
 			isProvable := isLastUser || !p.isRecordLost(s)
 			p.checkCertificate(s, d, isErased && p.isUseOnRecord(s) && isProvable)
 		}
 	}
+}
+
+func (p *simulation) isUnavailable(d *disk) bool {
+	return p.Provider(d.address).Device().State != reconcile.StateAvailable
 }
 
 // isUseOnRecord reports whether the host or the database has any evidence that the server had a drive.

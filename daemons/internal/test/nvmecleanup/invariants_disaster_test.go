@@ -108,7 +108,7 @@ func (p *simulation) stopGuest(g *guest) {
 
 func (p *simulation) checkGuestData() {
 	for _, g := range p.guests {
-		if g.data != nil && !p.Drives.Holds(g.disk.address, g.data) {
+		if g.data != nil && !g.disk.isDead() && !p.Drives.Holds(g.disk.address, g.data) {
 			p.complain(fmt.Sprintf("server %s exists and has lost its data on %s", g.ID, g.disk.address))
 		}
 	}
@@ -120,7 +120,7 @@ func (p *simulation) followRecoveryProcedure() {
 	for _, s := range p.servers {
 		s.Delete()
 	}
-	mayListFormerAddress := p.Moves > 0 || (p.hadDisaster && p.Renumberings > 0)
+	mayListFormerAddress := p.Moves > 0 || (p.hadDisaster && p.Renumberings > 0) || p.lastVacated != ""
 	if mayListFormerAddress && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
 		p.killAgent()
 		passExactly(2 * time.Minute) // leases expire
@@ -158,11 +158,7 @@ func (p *simulation) followAdvice() (hasActed bool) {
 			p.Must(p.Drives.Bind(p.Context(), s.Address, "nvme"))
 		}
 		if strings.Contains(s.Reason, "attach it to this controller") {
-			p.Must(p.Drives.Tamper(s.Address, func(d *nvmesim.Drive) {
-				for range 2 { // a busy drive refuses one command
-					_ = d.Admin(p.Context(), nvme.Attach(1), nvme.ControllerList(0))
-				}
-			}))
+			p.attachNamespace(s.Address)
 		}
 		if strings.Contains(s.Reason, "nvme adopt") {
 			p.Must(p.driver.Adopt(p.Context(), s.Address, s.Serial))
@@ -177,3 +173,11 @@ func (p *simulation) followAdvice() (hasActed bool) {
 }
 
 func addressOf(d reconcile.Device) string { return d.Deployables[0].Name[len(hostname)+1:] }
+
+func (p *simulation) attachNamespace(address string) {
+	p.Must(p.Drives.Tamper(address, func(d *nvmesim.Drive) {
+		for range 2 { // a busy drive refuses one command
+			_ = d.Admin(p.Context(), nvme.Attach(1), nvme.ControllerList(0))
+		}
+	}))
+}

@@ -40,7 +40,8 @@ func (p *simulation) plugDrive(index int) {
 	p.Must(p.Drives.Plug(address, c))
 	p.drives[address] = &disk{address: address, config: c, good: !c.Fail && !c.Stall && !c.Keep, baseline: p.readNamespace(address)}
 	if p.oneIn(4) {
-		p.Must(p.Drives.PlugPort(fmt.Sprintf("0001:%02x:00.0", index+1), address))
+		p.drives[address].secondPort = fmt.Sprintf("0001:%02x:00.0", index+1)
+		p.Must(p.Drives.PlugPort(p.drives[address].secondPort, address))
 		p.SecondPorts++
 	}
 }

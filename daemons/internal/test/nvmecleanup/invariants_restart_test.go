@@ -26,7 +26,7 @@ func (p *simulation) runRandomRestart() {
 
 // renumber reboots the host with its drives on any of four buses, which includes shifts and swaps.
 func (p *simulation) renumber() {
-	buses := p.random.Perm(4)
+	buses := p.random.Perm(max(4, len(p.drives)))
 	moves := map[string]string{}
 	moved := map[string]*disk{}
 	for i, from := range p.addresses() {
@@ -58,12 +58,15 @@ func (p *simulation) startStoppedGuests() {
 			continue
 		}
 		addresses, err := g.Start()
+		own := p.listAddressesOf(g.ID)
+		isAnothers := func(address string) bool { return p.drives[address] != nil && !slices.Contains(own, address) }
 		switch {
+		case slices.Contains(own, "") && !slices.ContainsFunc(addresses, isAnothers): // the dead drive fails the start
 		case err != nil && !p.hadDisaster && len(p.listMismatches()) == 0:
 			p.complain(fmt.Sprintf("server %s cannot start although its drive is at %s: %v", g.ID, g.disk.address, err))
 		case err != nil, len(addresses) == 0: // a restored database may lack the ARQ
-		case !slices.Equal(addresses, []string{g.disk.address}):
-			p.complain(fmt.Sprintf("server %s starts with %v, but its drive is at %s", g.ID, addresses, g.disk.address))
+		case !slices.Equal(addresses, own):
+			p.complain(fmt.Sprintf("server %s starts with %v, but its drives are at %q", g.ID, addresses, own))
 		case p.Drives.Assign(g.disk.address, g.ID) == nil: // fails while the host uses a volume on the drive
 			g.running = true
 			p.Starts++

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/nvme"
@@ -28,7 +27,8 @@ var (
 // the conductor are killed at random points. The host reboots, activates guests' volumes, gets a stale /dev and writes
 // to free drives. Placement and the message bus fail, and a Python API deletes ARQs. Drives fail or only pretend to
 // erase. Servers stop and start, drives move, buses are renumbered, the database is restored with or without Placement,
-// and the agent reaches an empty control plane. These invariants must hold:
+// and the agent reaches an empty control plane. Drives die, also one of a server's two, and are replaced or retired.
+// These invariants must hold:
 //
 //  1. A guest gets a drive with its baseline layout and no earlier data. The device state, the attach handle and
 //     the Placement reservation each keep a dirty drive from guests, once the agent has reported after a restore.
@@ -39,6 +39,8 @@ var (
 //  6. A server keeps its data until it is deleted. Once the agent has reported, it never starts with another drive.
 //  7. A server whose drive was erased and verified has a valid certificate that names no other server, unless the host and
 //     the database have both lost its use, or the record of its erase. No server whose data remains has one.
+//  8. The printed remedies end every problem, within [testcloud.Host.ForbidLosses]. Then every good drive is used or free, and
+//     every server starts.
 func TestInvariants(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -46,23 +48,22 @@ func TestInvariants(t *testing.T) {
 	}
 	var all tally
 	for i := range uint64(*runs) {
-		simulate(t, *first+i, func(w *world) {
-			w.Cleanup(func() {
-				if w.Failed() {
-					w.Logf("seed %[1]d: go test ./daemons/internal/test/nvmecleanup -run TestInvariants -v -args -runs 1 -seed %[1]d", *first+i)
-				}
+		t.Run(fmt.Sprint("seed ", *first+i), func(t *testing.T) {
+			simulate(t, *first+i, func(w *world) {
+				p := newSimulation(w)
+				p.hasRestarts = true
+				p.hasRepairs = true
+				p.run()
+				p.QuietPeriods = w.CountQuietPeriods()
+				all.add(p.tally)
 			})
-			p := newSimulation(w)
-			p.hasRestarts = true
-			p.run()
-			p.QuietPeriods = w.CountQuietPeriods()
-			all.add(p.tally)
 		})
 	}
 	t.Logf("%d runs: %+v", *runs, all)
 	frequent := min(all.Guests, all.Certificates, 4*all.AgentsKilled, 4*all.ConductorsKilled)
 	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites,
-		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Identifications, all.Starts)
+		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Identifications, all.Starts,
+		all.Mirrors, all.Deaths, all.NewDrives, all.Replacements, all.Retirements)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
 		t.Error("the runs do not cover every kind of event")
 	}
@@ -166,6 +167,10 @@ func (f forgetful) Reserve(ctx context.Context, s reconcile.ProviderState) (int,
 	return f.Placement.Reserve(ctx, f.open(s))
 }
 
+func (f forgetful) HasInventory(ctx context.Context, provider string) (bool, error) {
+	return f.Placement.(reconcile.InventoryChecker).HasInventory(ctx, provider)
+}
+
 func (f forgetful) open(s reconcile.ProviderState) reconcile.ProviderState {
 	if f.w.unreserved.Load() {
 		s.Reserved, s.Refresh = 0, nil
@@ -180,6 +185,7 @@ type tally struct {
 	Certificates, QuietPeriods                                                                   int
 	Stops, Restores, EmptyControlPlanes, Moves                                                   int
 	Renumberings, Identifications, Starts                                                        int
+	Mirrors, Deaths, NewDrives, Replacements, Retirements, LostServers                           int
 }
 
 func (a *tally) add(b tally) {
@@ -206,6 +212,12 @@ func (a *tally) add(b tally) {
 	a.Starts += b.Starts
 	a.Certificates += b.Certificates
 	a.QuietPeriods += b.QuietPeriods
+	a.Mirrors += b.Mirrors
+	a.Deaths += b.Deaths
+	a.NewDrives += b.NewDrives
+	a.Replacements += b.Replacements
+	a.Retirements += b.Retirements
+	a.LostServers += b.LostServers
 }
 
 // simulation is one seeded run.
@@ -220,30 +232,37 @@ type simulation struct {
 	lostRecords     []byte              // the erase records that were lost with the state directory
 	backups         []backup
 	pause           bindPause
-	history         []string // the events so far
+	history         []string           // the events so far
+	lastVacated     string             // the address of the last drive that was removed
+	disks           map[string][]*disk // all that each server has had
 	hadDisaster     bool
 	isPlacementDown atomic.Bool
 	hasRestarts     bool // optional, so that the events of older fixed seeds stay the same
+	hasRepairs      bool // likewise
 	calm            bool // if true, no failures are injected
 }
 
 // disk is the expected state of a drive.
 type disk struct {
-	address  string
-	secrets  [][]byte
-	freed    bool // a Python service has freed the handle since the last erase
-	good     bool // the drive is not faulty
-	held     bool // the host has activated a volume on it
-	config   nvmesim.Config
-	baseline nvme.Namespace
+	address    string // empty once the drive is dead
+	secondPort string
+	secrets    [][]byte
+	freed      bool // a Python service has freed the handle since the last erase
+	good       bool // the drive is not faulty
+	held       bool // the host has activated a volume on it
+	config     nvmesim.Config
+	baseline   nvme.Namespace
+	// hasNewBaseline means that the drive was adopted as a new one while it had a guest's layout.
+	hasNewBaseline bool
 }
 
-// guest is an instance with a drive.
+// guest is an instance with a drive. A server with two drives has two.
 type guest struct {
 	*testcloud.Server
-	disk    *disk
-	data    []byte // what the drive must keep; nil once the server is deleted
-	running bool
+	disk      *disk
+	data      []byte // what the drive must keep; nil once the server is deleted
+	running   bool
+	isDeleted bool
 }
 
 // driveKinds returns a drive for each erase method, and some faulty ones.
@@ -263,7 +282,7 @@ func driveKinds() []nvmesim.Config {
 }
 
 func newSimulation(w *world) *simulation {
-	p := &simulation{world: w, drives: map[string]*disk{}}
+	p := &simulation{world: w, drives: map[string]*disk{}, disks: map[string][]*disk{}}
 	p.complain = func(text string) {
 		w.Errorf("%s after %s", text, time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
 	}
@@ -274,22 +293,31 @@ func newSimulation(w *world) *simulation {
 const events = 16
 
 func (p *simulation) run() {
+	defer func() {
+		if p.Failed() {
+			p.dump()
+		}
+	}()
 	p.start()
 	for range events {
 		p.step()
 	}
+	if p.hasRepairs {
+		p.repair()
+	}
 	p.recoverAll()
 	p.checkInvariants(true)
 	p.checkCertificates()
-	if p.Failed() {
-		p.dump()
-	}
 }
 
 func (p *simulation) start() {
 	p.selectDrives(`{"address": "0000:*:*.*"}`)
 	for i := range 2 {
 		p.plugDrive(i)
+	}
+	if p.hasRepairs {
+		p.fitDrive()
+		p.createMirrorProfile()
 	}
 	p.backups = []backup{p.takeBackup()}
 	p.beforeList, p.afterReport = p.pause.noteStart, func() {
@@ -299,6 +327,9 @@ func (p *simulation) start() {
 	}
 	p.StartAgent()
 	passExactly(2 * time.Minute)
+	if p.hasRepairs && p.oneIn(2) {
+		p.createGuest()
+	}
 	p.backups = append(p.backups, p.takeBackup())
 }
 
@@ -307,6 +338,9 @@ func (p *simulation) step() {
 	p.runRandomEvent()
 	if p.hasRestarts {
 		p.runRandomRestart()
+	}
+	if p.hasRepairs {
+		p.runRandomFailure()
 	}
 	passExactly(time.Duration(p.random.IntN(100)) * time.Second)
 	p.checkInvariants(false)
@@ -358,76 +392,6 @@ func (p *simulation) setPlacementDown(isDown bool) {
 	p.isPlacementDown.Store(isDown)
 	if p.PlacementAPI.SetFault(nil); isDown {
 		p.PlacementAPI.SetFault(testcloud.Always(testcloud.Refuse))
-	}
-}
-
-// createGuest acts as Nova: it allocates a drive in Placement, binds an ARQ and starts the guest.
-func (p *simulation) createGuest() {
-	g := &guest{Server: p.NewServer()}
-	for _, address := range p.addresses() {
-		if !p.isPlacementDown.Load() && !p.pause.isActive() && p.Provider(address).Units().Free() > 0 && g.Allocate(p.Provider(address)) == nil {
-			g.disk = p.drives[address]
-			break
-		}
-	}
-	if g.disk == nil {
-		p.Refused++
-		return
-	}
-	state := p.requestDrive(g.Server, g.disk.address)
-	p.guests, p.servers = append(p.guests, g), append(p.servers, g.Server)
-	if state != arq.Bound { // Nova gives up
-		p.Refused++
-		p.deleteGuest(g, 0)
-		return
-	}
-	p.Guests++
-	d := g.disk
-	for _, secret := range d.secrets {
-		if p.Drives.Holds(g.disk.address, secret) {
-			p.complain(fmt.Sprintf("a guest got %s with earlier data", g.disk.address))
-		}
-	}
-	if got := p.readNamespace(g.disk.address); got != d.baseline {
-		p.complain(fmt.Sprintf("a guest got %s with the layout %+v, want %+v", g.disk.address, got, d.baseline))
-	}
-	if err := p.Drives.Assign(g.disk.address, g.ID); err != nil {
-		p.complain(fmt.Sprintf("a guest does not get its drive: %v", err))
-		return
-	}
-	g.running, d.freed = true, false
-	secret := []byte("written by " + g.ID)
-	p.Must(p.Drives.Write(g.disk.address, secret, int64(p.random.IntN(60))*4096))
-	d.secrets = append(d.secrets, secret)
-	if p.changeLayout(d.address); p.Drives.Holds(d.address, secret) {
-		g.data = secret
-	}
-}
-
-// deleteGuest stops a guest and deletes its ARQ. If way is 1, the ARQ is deleted while the guest is still running. If
-// way is 2, the deletion imitates the Python API, which also frees the attach handle.
-func (p *simulation) deleteGuest(g *guest, way int) {
-	if g.data = nil; way != 1 && g.running {
-		if p.Drives.Leave(g.disk.address); p.oneIn(4) {
-			p.activateVolume(g.disk.address)
-		}
-		g.running = false
-	}
-	if way == 2 {
-		p.Exec("UPDATE attach_handles SET in_use = 0 WHERE id IN (SELECT attach_handle_id FROM extended_accelerator_requests WHERE instance_uuid = ?)", g.ID)
-		p.Exec("DELETE FROM extended_accelerator_requests WHERE instance_uuid = ?", g.ID)
-		g.disk.freed = true
-		p.Python++
-	} else {
-		p.Must(g.DeleteARQs())
-	}
-	p.Nova.MarkDeleted(g.ID)
-	if p.isPlacementDown.Load() { // the allocation remains until the deletion is repeated
-		return
-	}
-	p.Must(g.Allocate())
-	if !g.running { // otherwise the guest outlives its ARQ
-		p.guests = slices.DeleteFunc(p.guests, func(other *guest) bool { return other == g })
 	}
 }
 
