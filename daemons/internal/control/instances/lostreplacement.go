@@ -27,11 +27,37 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if len(r.Devices) > 0 { // the operator may name a device that the server has had once before
+		history = r.record.devices
+	}
 	r.readView(ctx)
-	return slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
+	isConfirmed := slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
 		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
 		return !wasBound && r.isUseConfirmed(host, &d)
-	}), nil
+	})
+	if isConfirmed {
+		return true, nil
+	}
+	return false, r.checkUnrecordedAllocations(host)
+}
+
+// checkUnrecordedAllocations refuses to take an allocation from a device that the server may use. That would undo a
+// replacement, and offer the device to other servers.
+func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
+	instance := strings.ToLower(r.server.ID)
+	readings := slices.Concat(r.view.Guests[instance], slices.Concat(r.view.Uncertain[instance]...))
+	for _, d := range host.Devices {
+		for _, p := range d.Deployables {
+			isUnrecorded := r.record.units[p.Provider()] > 0 && !r.record.hasProvider(p.Provider())
+			mayBeUsed := r.isViewPartial || hasNamedHandle(&p, readings)
+			isOverruled := len(r.Devices) > 0 && !hasNamedHandle(&p, r.Devices)
+			if isUnrecorded && mayBeUsed && !isOverruled {
+				return refuse("Placement gives it %s, which its record lacks; start its agent, end any problem address_changed, "+
+					"and name all its devices with --device", p.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.
@@ -74,6 +100,7 @@ func (r *restoration) readView(ctx context.Context) {
 	r.hasView = true
 	var err error
 	if r.view, err = r.AskHost(ctx, r.Host); err != nil {
+		r.isViewPartial = true
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the agent of %s gave no complete answer: %v", r.Host, err))
 	}
 }

@@ -57,6 +57,30 @@ func TestReplacedCardStaysWithItsNextServerAfterARestore(t *testing.T) {
 	}
 }
 
+func TestRestoreKeepsAReplacementThatASilentAgentCannotConfirm(t *testing.T) {
+	runCards(t, "", listGPUs("1b slot=1", "1c slot=2"), func(b bay) {
+		s := b.bootStopped(b.at("1b"))
+		b.completeRecords(s)
+		restore := b.Backup()
+		b.mustManage("device", "disable", "cn1", onBus("1b"))
+		b.replaceAt(onBus("1b"))
+		b.wantRestart(s, onBus("1c"))
+		b.host.StopAgent()
+		restore()
+
+		if out := b.Manage("arq", "restore", s.ID); out.Code == 0 {
+			b.Errorf("arq restore prints %+v, want a refusal", out)
+		}
+		if used := b.at("1c").Units().Used; used != 1 {
+			b.Errorf("the new card has %d allocated units, want 1", used)
+		}
+		b.host.StartAgent()
+		b.Pass(3 * time.Minute)
+		b.mustManage("arq", "restore", s.ID, "--device", onBus("1c"))
+		b.wantRestart(s, onBus("1c"))
+	})
+}
+
 func TestReplacementOfADriveSurvivesARestore(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -62,6 +62,8 @@ type restoration struct {
 	view    HostView
 	hasView bool               // the host has been asked
 	planned []reconcile.Handle // the attach handles of a rebuilt plan
+
+	isViewPartial bool // the host gave no complete answer
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
