@@ -69,7 +69,8 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 			}
 			isErased := !slices.ContainsFunc(p.disks[s.ID], p.isUnavailable)
 			// A later erase replaces a lost record, but not if another server had the drive in between.
-			isLastUser := bytes.Equal(d.secrets[len(d.secrets)-1], secret)
+			hasLaterUser := func(own *disk) bool { return !bytes.Equal(own.secrets[len(own.secrets)-1], secret) }
+			isLastUser := !slices.ContainsFunc(p.disks[s.ID], hasLaterUser)
 			isProvable := isLastUser || !p.isRecordLost(s)
 			p.checkCertificate(s, d, isErased && p.isUseOnRecord(s) && isProvable)
 		}

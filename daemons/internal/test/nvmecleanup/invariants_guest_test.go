@@ -82,7 +82,6 @@ func (p *simulation) scheduleDrives() (providers []testcloud.Provider) {
 // useDrive checks that a guest finds its new drive clean, and writes to it.
 func (p *simulation) useDrive(g *guest) {
 	d := g.disk
-	p.disks[g.ID] = append(p.disks[g.ID], d)
 	for _, secret := range d.secrets {
 		if p.Drives.Holds(g.disk.address, secret) {
 			p.complain(fmt.Sprintf("a guest got %s with earlier data", g.disk.address))
@@ -99,6 +98,7 @@ func (p *simulation) useDrive(g *guest) {
 	secret := []byte("written by " + g.ID)
 	p.Must(p.Drives.Write(g.disk.address, secret, int64(p.random.IntN(60))*4096))
 	d.secrets = append(d.secrets, secret)
+	p.disks[g.ID] = append(p.disks[g.ID], d)
 	if p.changeLayout(d.address); p.Drives.Holds(d.address, secret) {
 		g.data = secret
 	}

@@ -147,7 +147,7 @@ func (p *simulation) restoreByHand(g *guest) {
 	for _, address := range addresses {
 		command = append(command, "--device", address)
 	}
-	if slices.Contains(addresses, "") { // "device replace" needs the ARQ, and a dead drive cannot be bound
+	if slices.Contains(addresses, "") { // "device replace" needs the dead drive's ARQ
 		p.note("gave up ", g.ID)
 		p.deleteGuest(g, 0)
 		p.releaseVolumes()
