@@ -21,7 +21,7 @@ func TestDashboardServesAHostUntilItIsStopped(t *testing.T) {
 		go func() {
 			defer stdout.Close()
 			args := []string{"dashboard", "--listen", "127.0.0.1:0", "--config-file", c.ConfigFile}
-			exited <- c.Tool().Main(ctx, service.Invocation{Args: args, Stdout: stdout, Stderr: c.Output()})
+			exited <- c.Tool().Main(ctx, service.Invocation{Args: args, Hostname: "operator", Stdout: stdout, Stderr: c.Output()})
 		}()
 		defer func() {
 			stop()

@@ -20,7 +20,7 @@ func verifyExport(t *testing.T, content string, args ...string) (int, string) {
 	file := filepath.Join(t.TempDir(), "certificate.json")
 	testutil.Must(t, os.WriteFile(file, []byte(content), 0o600))
 	var out strings.Builder
-	v := service.Invocation{Args: append([]string{"nvme", "verify-certificate", file}, args...), Stdout: &out, Stderr: &out}
+	v := service.Invocation{Args: append([]string{"nvme", "verify-certificate", file}, args...), Hostname: "operator", Stdout: &out, Stderr: &out}
 	return manage.Tool{}.Main(t.Context(), v), out.String()
 }
 

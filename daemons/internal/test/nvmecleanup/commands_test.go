@@ -20,7 +20,7 @@ func (c *processes) runNVMe(wantCode int, wantOutput string, args ...string) {
 	c.Helper()
 	var output strings.Builder
 	code := agentcmd.Daemon{Sysfs: filepath.Join(c.folder, "sys"), Drives: c.host}.Main(c.Context(), service.Invocation{
-		Args: append([]string{"--config-file", filepath.Join(c.folder, "cyborg.conf"), "nvme"}, args...), Stdout: &output, Stderr: &output,
+		Args: append([]string{"--config-file", filepath.Join(c.folder, "cyborg.conf"), "nvme"}, args...), Hostname: hostname, Stdout: &output, Stderr: &output,
 	})
 	if code != wantCode || !strings.Contains(output.String(), wantOutput) {
 		c.Fatalf("nvme %s: got exit code %d and %q, want %d and %q", args, code, output.String(), wantCode, wantOutput)
