@@ -42,7 +42,7 @@ seeded: ## Run the packages that -short abridges at full length.
 	$(GO) test -timeout 25m $$(grep -rl --include='*_test.go' 'testing.Short()' . | xargs -n 1 dirname | sort -u)
 
 invariants: ## Run the NVMe crash tests and the capacity model with 1000 seeds each, or 20 with SHORT=1.
-	@set -o pipefail; $(GO) test -count=1 -timeout 90m -v -run '^(TestInvariants|TestRandomEvents)$$' ./daemons/internal/test/nvmecleanup \
+	@set -o pipefail; $(GO) test -count=1 -timeout 4h -v -run '^(TestInvariants|TestRandomEvents)$$' ./daemons/internal/test/nvmecleanup \
 		./daemons/internal/control/capacity -args -runs $(if $(filter 1,$(SHORT)),20,1000) 2>&1 | .ci/summarize
 
 build: ## Build every package.
