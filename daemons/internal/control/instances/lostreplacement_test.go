@@ -61,8 +61,8 @@ func TestRestoreKeepsAReplacementThatASilentAgentCannotConfirm(t *testing.T) {
 	runCards(t, "", listGPUs("1b slot=1", "1c slot=2"), func(b bay) {
 		s := b.bootStopped(b.at("1b"))
 		b.completeRecords(s)
-		restore := b.Backup()
 		b.mustManage("device", "disable", "cn1", onBus("1b"))
+		restore := b.Backup()
 		b.replaceAt(onBus("1b"))
 		b.wantRestart(s, onBus("1c"))
 		b.host.StopAgent()
