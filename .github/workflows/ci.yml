@@ -35,7 +35,7 @@ jobs:
       matrix:
         command: ${{ fromJSON(needs.plan.outputs.commands) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 300
     # The scripts install Debian packages and mount file systems. The init process reaps the servers that tests kill.
     container:
       image: golang:1.26-bookworm
