@@ -127,8 +127,11 @@ func (s *ownerStore) recordGap(card *watchedCard, view *hostView) (record ownerR
 			r.markErased(pool.Entry{})
 		}
 		card.guests = slices.DeleteFunc(view.listGuests(card), r.hadRequest)
+		// A reset does not explain the members that only an earlier set at this address had.
+		isOfLargerSet := len(r.Sighting.Functions) > len(card.functions)
+		isResetting := view.isResetting(card) && !isOfLargerSet
 		gap, next := erasepolicy.FindGap(erasepolicy.GapFacts{
-			Last: r.Sighting, Now: view.takeSighting(card), IsResetting: view.isResetting(card), HasGuest: len(card.guests) > 0,
+			Last: r.Sighting, Now: view.takeSighting(card), IsResetting: isResetting, HasGuest: len(card.guests) > 0,
 		})
 		isNewGap = r.Gap == erasepolicy.NoGap && gap != erasepolicy.NoGap
 		r.Gap = cmp.Or(r.Gap, gap)
