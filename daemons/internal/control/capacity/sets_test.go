@@ -260,12 +260,14 @@ func TestSetThatWasNeverCompleteIsAProblem(t *testing.T) {
 
 func TestDisableAndDrainTakeWholeSets(t *testing.T) {
 	runGPUServer(t, setsOfFour, func(g gpuServer) {
-		g.wantOutput("device disable cn1 "+gpuAddress(7), gpuAddress(5))
+		g.wantOutput("device disable cn1 "+gpuAddress(7), "member "+gpuAddress(7))
 		g.wantFree("1b_set:4 5b_set:0")
 		g.wantOutput("host drain cn1", "drained")
 		g.wantFree("1b_set:0 5b_set:0")
 		g.wantOutput("host resume cn1", "cn1")
-		g.wantOutput("device enable cn1 "+gpuAddress(8), gpuAddress(5))
+		g.wantOutput("device enable cn1 "+gpuAddress(8), "nothing changed")
+		g.wantFree("1b_set:4 5b_set:0")
+		g.wantOutput("device enable cn1 "+gpuAddress(7), gpuAddress(7))
 		g.wantFree("1b_set:4 5b_set:4")
 	})
 }
