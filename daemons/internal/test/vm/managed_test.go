@@ -115,12 +115,21 @@ func TestVM(t *testing.T) {
 		}
 	}
 	part("vfio binds and restores an IOMMU group", func(t *testing.T) { testVFIOGroup(t, m) })
-	part("the class guard refuses a drive and nothing is sent", func(t *testing.T) {
+	part("the class guard refuses a drive and no device is stored", func(t *testing.T) {
 		m.configure("device_spec = {\"address\": \"" + drive + "\"}\n")
-		before := m.countConnections()
 		log, code := m.runAgent()
 		if code != 1 || !strings.Contains(log, "refuses devices of an excluded pci class: "+drive) {
 			t.Errorf("exit code %d: %s", code, log)
+		}
+		if stored := outside.handles(); len(stored) > 0 {
+			t.Errorf("stored handles: %v, want none", stored)
+		}
+	})
+	part("a malformed rule is refused and nothing is sent", func(t *testing.T) {
+		m.configure("device_spec = {\"address\"\n")
+		before := m.countConnections()
+		if log, code := m.runAgent(); code != 1 {
+			t.Errorf("exit code %d, want 1: %s", code, log)
 		}
 		if after := m.countConnections(); after != before {
 			t.Errorf("%s connections were opened before, %s after", before, after)
