@@ -46,11 +46,16 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
 	instance := strings.ToLower(r.server.ID)
 	readings := slices.Concat(r.view.Guests[instance], slices.Concat(r.view.Uncertain[instance]...))
+	omitsRecorded := slices.ContainsFunc(listHandles(host.Devices), func(h *reconcile.Handle) bool {
+		isRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
+		return isRecorded && !slices.ContainsFunc(r.Devices, namesHandle(*h))
+	})
+	isRecordConfirmed := len(r.Devices) > 0 && !omitsRecorded
 	for _, d := range host.Devices {
 		for _, p := range d.Deployables {
 			isUnrecorded := r.record.units[p.Provider()] > 0 && !r.record.hasProvider(p.Provider())
 			mayBeUsed := r.isViewPartial || hasNamedHandle(&p, readings)
-			isOverruled := len(r.Devices) > 0 && !hasNamedHandle(&p, r.Devices)
+			isOverruled := isRecordConfirmed && !hasNamedHandle(&p, r.Devices)
 			if isUnrecorded && mayBeUsed && !isOverruled {
 				return refuse("Placement gives it %s, which its record lacks; start its agent, end any problem address_changed, "+
 					"and name all its devices with --device", p.Name)
@@ -86,9 +91,13 @@ func (r *restoration) isUseConfirmed(host *store.Host, d *reconcile.Device) bool
 		return false
 	}
 	return slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
-		isConfirmedByPlacement := !isUncertain && r.record.units[p.Provider()] > 0
-		isConfirmed := isConfirmedByPlacement || hasNamedHandle(&p, r.Devices)
-		return isConfirmed && hasNamedHandle(&p, defined)
+		isAllocated := r.record.units[p.Provider()] > 0
+		isDefined := hasNamedHandle(&p, defined)
+		if !hasNamedHandle(&p, r.Devices) {
+			return isAllocated && isDefined && !isUncertain
+		}
+		lacksReliableDefinition := isUncertain || r.isViewPartial
+		return isDefined || (isAllocated && lacksReliableDefinition)
 	})
 }
 

@@ -71,12 +71,15 @@ func TestRestoreKeepsAReplacementThatASilentAgentCannotConfirm(t *testing.T) {
 		if out := b.Manage("arq", "restore", s.ID); out.Code == 0 {
 			b.Errorf("arq restore prints %+v, want a refusal", out)
 		}
+		if out := b.Manage("arq", "restore", s.ID, "--device", onBus("1d")); out.Code == 0 {
+			b.Errorf("arq restore with a mistyped device prints %+v, want a refusal", out)
+		}
 		if used := b.at("1c").Units().Used; used != 1 {
 			b.Errorf("the new card has %d allocated units, want 1", used)
 		}
+		b.mustManage("arq", "restore", s.ID, "--device", onBus("1c"))
 		b.host.StartAgent()
 		b.Pass(3 * time.Minute)
-		b.mustManage("arq", "restore", s.ID, "--device", onBus("1c"))
 		b.wantRestart(s, onBus("1c"))
 	})
 }
