@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
@@ -227,5 +228,37 @@ func TestWrongDeviceIsExposedAlthoughNoAllocationProtectsIt(t *testing.T) {
 		r.rollBack(backup)
 		r.run(1, second.ID, "arq", "restore", first.ID, "--device", onBus("3b"), "--dry-run")
 		r.wantRestoreByDevice(b, "2b", "3b")
+	})
+}
+
+// Only the definition knows the server, and its address has had two meanings.
+func TestDriveAtARenumberedAddressIsRestoredByName(t *testing.T) {
+	runBay(t, testcloud.Drives(onBus("01"), onBus("02")), func(b bay) {
+		b.renumber(map[string]string{"01": "02", "02": "03"})
+		b.Pass(3 * time.Minute)
+		restore := b.Backup()
+		restorePlacement := b.BackupPlacement()
+		b.host.StopAgent()
+		s := b.bootStopped(b.at("02"))
+		b.Must(b.host.Drives.Write(onBus("02"), mirroredData(), 8192))
+		profile := store.Profile{Name: "test"}
+		profile.Groups = append(profile.Groups, s.ARQs()[0].Group)
+		restore()
+		restorePlacement()
+		_, err := b.Store.CreateProfile(b.Context(), profile)
+		b.Must(err)
+		b.host.StartAgent()
+		b.Pass(3 * time.Minute)
+
+		if out := b.Manage("arq", "restore", s.ID); !strings.Contains(out.Stderr, "--device") {
+			b.Errorf("arq restore prints %+v, want it to ask for --device", out)
+		}
+		b.mustManage("arq", "restore", s.ID, "--device", onBus("02"))
+		b.wantRestart(s, onBus("02"))
+		b.Pass(15 * time.Minute)
+		if !b.host.Drives.Holds(onBus("02"), mirroredData()) {
+			b.Error("the drive has lost its data")
+		}
+		b.wantFree("03")
 	})
 }

@@ -23,7 +23,6 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("DeleteDuringSpawnFreesDevices", testDeleteDuringSpawn)
 	c.runLongCase("DeleteWhileComputeIsDownWaitsForGuest", testDeleteWhileComputeIsDown)
 	c.runLongCase("HostRestartKeepsData", testHostRestart)
-	c.runLongCase("RenumberedDrivesStayWithTheirServers", testRenumbering)
 	c.runLongCase("RecreatedComputeServiceGetsProvidersBack", testRecreatedService)
 	c.runLongCase("RemovedDeviceLeavesHostWorking", testRemovedDevice)
 	c.runLongCase("PruneRemovesEmptyProvider", testPrune)
@@ -56,6 +55,8 @@ func TestInteropNova(t *testing.T) {
 		c.runLongCase("DatabaseAndPlacement", func(c cloud) { testRestore(c, "cyborg", "placement") })
 		c.runLongCase("LostDatabase", func(c cloud) { testRestore(c) })
 	})
+	// This follows the restores, which need --device for drives whose addresses have once changed.
+	c.runLongCase("RenumberedDrivesStayWithTheirServers", testRenumbering)
 	c.runLongCase("NovaVGPUFlavorIsNamedAndKeptOff", testNovaVGPUFlavor)
 	c.subtest("Sets", testSets)
 	c.runLongCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
