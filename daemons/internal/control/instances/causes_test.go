@@ -115,6 +115,7 @@ func TestRefusalOfTheStoreIsShown(t *testing.T) {
 			b.Exec("CREATE TABLE saved_handles AS SELECT * FROM attach_handles; DELETE FROM attach_handles")
 		})
 		b.NovaAPI.SetFault(func(*http.Request) int { // the gate asks Nova just before it allows the erase
+			<-time.After(time.Millisecond) // a report that is still running would store the handle again
 			removeHandles()
 			return 0
 		})
@@ -123,7 +124,7 @@ func TestRefusalOfTheStoreIsShown(t *testing.T) {
 		if out := b.Manage("nvme", "list"); !strings.Contains(out.Stdout, "it has no attach handle") {
 			b.Errorf("nvme list prints %q, want the missing attach handle", out.Stdout)
 		}
-		b.Exec("INSERT INTO attach_handles SELECT * FROM saved_handles; DROP TABLE saved_handles")
+		b.Exec("INSERT OR IGNORE INTO attach_handles SELECT * FROM saved_handles; DROP TABLE saved_handles")
 		b.Pass(3 * time.Minute)
 		b.wantFree("01")
 	})
