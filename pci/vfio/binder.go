@@ -123,7 +123,7 @@ func (b *Binder) Owners() map[string]string {
 }
 
 // Check returns a copy of groups in which [Group.Err] is also set if the host depends on a function, if a function's
-// VFIO driver is not loaded, if nobody runs its cleanup command, or if it may be an owner's renumbered function. It changes
+// VFIO driver is not loaded, if the caller does not run its cleanup command, or if it may be an owner's renumbered function. It changes
 // no driver. Use it to avoid offering groups that [Binder.Bind] would refuse.
 func (b *Binder) Check(groups []Group) []Group {
 	b.mu.Lock()
@@ -144,7 +144,7 @@ func (b *Binder) Check(groups []Group) []Group {
 	return groups
 }
 
-// checkCleanup refuses a free function whose cleanup command nobody runs. An owner keeps the functions that it has.
+// checkCleanup refuses a free function whose cleanup command the caller does not run. An owner keeps the functions that it has.
 func (b *Binder) checkCleanup(g Group) error {
 	if b.runsCleanup {
 		return nil
