@@ -270,9 +270,6 @@ func (m *model) checkDriveData() {
 
 // In this run a card with virtual functions moves to the address of a dead drive, which is then retired.
 func TestRetiredDriveDisablesNoCardAtItsFormerAddress(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a seeded run takes seconds")
-	}
 	const seed = 58
 	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
 }
