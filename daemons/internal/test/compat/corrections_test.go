@@ -85,7 +85,7 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 			continue
 		}
 		t.Errorf("incompatible change since release %s:\n%s\n    Keep it working: leave an old name as an alias, and put a new method in a new interface. "+
-			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/test/compat/%s (docs/compatibility.md).", filepath.Base(release), line, correctionsFile)
+			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/test/compat/%s (docs/contributor/compatibility-check.md).", filepath.Base(release), line, correctionsFile)
 	}
 }
 
