@@ -274,6 +274,8 @@ packages:
     daemons/internal/store, nvme/pool]
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
+  # looks up and resolves the names of servers and projects. Out of scope: storing names.
+  daemons/internal/fleet/names: [daemons/internal/openstack/keystone, daemons/internal/openstack/nova]
   # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
   daemons/internal/hardware: [arq, daemons/internal/protection, daemons/internal/remedy, internal/cardserial,
     internal/placeholder, nvme, pci, reconcile]

@@ -29,6 +29,8 @@ type OpenStack struct {
 	Nova *nova.Client
 	// NovaErr says why [nova] is unusable. Not every program needs Nova.
 	NovaErr error
+	// Projects is nil if neither [nova] nor [placement] logs in to Keystone.
+	Projects *keystone.Projects
 	// Events receives the events for Nova if the deployment has none. Otherwise it is nil.
 	Events *nova.Recorder
 
@@ -67,7 +69,21 @@ func Connect(cfg *config.Config, o ConnectOptions) (OpenStack, error) {
 			s.images = glance.New(session.Service("image"))
 		}
 	}
+	s.Projects = connectProjects(cfg, o)
 	return s, nil
+}
+
+// connectProjects prefers the credentials of [nova], which must be able to read the servers of all projects.
+func connectProjects(cfg *config.Config, o ConnectOptions) *keystone.Projects {
+	for _, section := range []string{"nova", "placement"} {
+		options := keystone.OptionsOf(cfg, section)
+		options.Transport = o.Transport
+		options.Log = o.Logger
+		if projects, err := keystone.NewProjects(options); err == nil {
+			return projects
+		}
+	}
+	return nil
 }
 
 // Embed creates an in-process Placement with a root provider for each host, and the clients of a deployment without

@@ -36,10 +36,14 @@ func nvmeVerifyCertificateCommand() cli.Command {
 }
 
 func (s *session) printCertificates(ctx context.Context) error {
-	archive, filter := s.newArchive(), s.recordFilter()
+	filter, err := s.readRecordFilter(ctx)
+	if err != nil {
+		return err
+	}
 	if filter == (store.EraseFilter{}) {
 		return cli.Usagef("name an attempt, or use --instance, --serial or --host")
 	}
+	archive := s.newArchive()
 	result, err := archive.Certify(ctx, filter)
 	if err != nil {
 		return err

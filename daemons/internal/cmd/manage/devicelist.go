@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
 )
 
 func (t Tool) deviceListCommand() cli.Command {
@@ -22,8 +23,8 @@ func (t Tool) deviceListCommand() cli.Command {
 		Flags: slices.Concat(cli.OutputFlags("table", "wide", "json"), hardwareFlags(), []config.Option{
 			state,
 			cli.StringFlag("address", "only devices with a PCI function or card whose address contains this text"),
-			cli.StringFlag("instance", "only devices held by the instance with this UUID"),
-			cli.StringFlag("project", "only devices held by the project with this ID"),
+			cli.StringFlag("instance", "only devices held by the server with this name or UUID"),
+			cli.StringFlag("project", "only devices held by the project with this name or ID"),
 			cli.BoolFlag("unschedulable", "only devices with units that are neither free nor used"),
 		}),
 		Run: t.withStore((*session).listDevices),
@@ -52,11 +53,28 @@ func (s *session) listDevices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	devices := o.Devices(s.deviceFilter())
+	filter, err := s.resolveHolders(ctx, o, s.deviceFilter())
+	if err != nil {
+		return err
+	}
+	devices := o.Devices(filter)
 	if s.Format() == "json" {
 		return cli.WriteList(s.Call, devices, nil, nil)
 	}
 	return cli.WriteTable(s.Stdout, tabulateDevices(devices, s.Format() == "wide"))
+}
+
+// resolveHolders replaces the names in a filter by IDs. A holder's stored ID is never a name, whatever its form.
+func (s *session) resolveHolders(ctx context.Context, o *fleet.Overview, f fleet.Filter) (_ fleet.Filter, err error) {
+	if f.Instance != "" && len(o.Devices(fleet.Filter{Instance: f.Instance})) == 0 {
+		if f.Instance, err = s.resolveServerIn(ctx, f.Instance, names.ExistingElseDeleted); err != nil {
+			return f, err
+		}
+	}
+	if f.Project != "" && len(o.Devices(fleet.Filter{Project: f.Project})) == 0 {
+		f.Project, err = s.resolveProject(ctx, f.Project)
+	}
+	return f, err
 }
 
 // tabulateDevices returns a header and the rows of the devices. A shared device has one row per instance.

@@ -27,7 +27,7 @@ func (t Tool) deviceReplaceCommand() cli.Command {
 			"data until the server is deleted. The command is audited and safe to repeat.",
 		Example: Program + " device replace compute-1 0000:1b:00.0 --reason ticket-4711",
 		Flags: changeFlags(
-			cli.StringFlag("server UUID", "serve only this holder"),
+			cli.StringFlag("server", "serve only the holder with this name or UUID"),
 			cli.StringFlag("with DEVICE", "PCI address or UUID of the new device"),
 			wait,
 		),
@@ -74,8 +74,10 @@ func (s *session) readReplacementOrder(ctx context.Context) (order instances.Rep
 		Instance: s.String("server"), DryRun: s.isDryRun(), Audit: s.newAuditEntry("device replace", "", s.appendReason("")),
 		Waiting: func(cause string) { fmt.Fprintln(s.Stderr, "waiting:", cli.Printable(cause)) },
 	}
-	if order.Instance != "" && uuid.Validate(order.Instance) != nil {
-		return order, cli.Usagef("--server: %q is not a UUID", order.Instance)
+	if order.Instance != "" {
+		if order.Instance, err = s.resolveServer(ctx, order.Instance); err != nil {
+			return order, fmt.Errorf("--server: %w", err)
+		}
 	}
 	if order.Patience, err = s.parseDurationFlag("wait"); err != nil {
 		return order, err

@@ -21,7 +21,7 @@ func TestFleetCommandsShowDevicesAndRejectBadArguments(t *testing.T) {
 		c.run("host show cn1 --json", 0, `"reserved": 0`)
 		c.run("device list --unschedulable -o wide", 0, drive)
 		c.run("device list --host cn1 --type fpga --address 01:00.0", 0, "\ncn1   0000:01:00.0  m      free   1/1")
-		c.run("device list --project other --json", 0, "[]")
+		c.run("device list --project 0123456789abcdef0123456789abcdef --json", 0, "[]")
 		c.run("capacity --by host,model --class FPGA", 0, "cn1   m      FPGA   2      2     0     0")
 		c.run("host show cn2", 1, `unknown host "cn2"`)
 		c.run("capacity --host cn2", 1, `unknown host "cn2"`)

@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/erasure"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -21,7 +22,7 @@ var (
 
 func recordFlags(formats ...string) []config.Option {
 	return append(cli.OutputFlags(formats...),
-		cli.StringFlag("instance UUID", "select the erases that followed this instance"),
+		cli.StringFlag("instance", "select the erases that followed the server with this UUID or name"),
 		cli.StringFlag("serial", "select the drive with this serial number"),
 		cli.StringFlag("host", "select the erases on this host"))
 }
@@ -40,13 +41,22 @@ func (t Tool) nvmeVerifyChainCommand() cli.Command {
 	}
 }
 
-func (s *session) recordFilter() store.EraseFilter {
+func (s *session) readRecordFilter(ctx context.Context) (store.EraseFilter, error) {
 	value := func(flag string) string { return strings.TrimSpace(s.String(flag)) }
 	filter := store.EraseFilter{Instance: value("instance"), Serial: value("serial"), Host: value("host")}
 	if len(s.Args) > 0 {
 		filter.Attempt = s.Args[0]
 	}
-	return filter
+	if filter.Instance == "" {
+		return filter, nil
+	}
+	// A stored owner is never a name, whatever its form.
+	records, err := s.store.EraseRecords(ctx, store.EraseFilter{Instance: filter.Instance})
+	if err != nil || len(records) > 0 {
+		return filter, err
+	}
+	filter.Instance, err = s.resolveServerIn(ctx, filter.Instance, names.ExistingAndDeleted)
+	return filter, err
 }
 
 func (s *session) newArchive() erasure.Archive {
@@ -70,7 +80,10 @@ func (s *session) requireStoredHost(ctx context.Context, host string) error {
 }
 
 func (s *session) listRecords(ctx context.Context) error {
-	filter := s.recordFilter()
+	filter, err := s.readRecordFilter(ctx)
+	if err != nil {
+		return err
+	}
 	records, _, err := s.newArchive().Load(ctx, filter)
 	if err == nil && len(records) == 0 {
 		err = s.requireStoredHost(ctx, filter.Host)
@@ -100,7 +113,10 @@ func describeLink(r erasure.Record) string {
 }
 
 func (s *session) verifyChain(ctx context.Context) error {
-	filter := s.recordFilter()
+	filter, err := s.readRecordFilter(ctx)
+	if err != nil {
+		return err
+	}
 	summary, err := s.newArchive().VerifyChains(ctx, filter)
 	if err != nil {
 		return err

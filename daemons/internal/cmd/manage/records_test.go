@@ -101,7 +101,8 @@ func TestRecordCommandsSelectAndFormatRecords(t *testing.T) {
 		{"nvme certificate --instance i2 -o html", 0, "&lt;b&gt;", "<b>"},
 		{"nvme certificate a1 --json", 0, `"valid": true`, "instance_uuid"},
 		{"nvme certificate --serial S1", 1, "old data is still readable", "Certificate of"},
-		{"nvme certificate --instance other", 1, "no erase record", "Certificate of"},
+		{"nvme records --instance other", 1, "give its UUID", "FINISHED"},
+		{"nvme certificate --instance 392b6a46-6f33-5ecb-9304-a77cb8081da7", 1, "no erase record", "Certificate of"},
 		{"nvme certificate", 2, "--instance", "Certificate of"},
 	} {
 		if code, out := run(c.args); code != c.code || !strings.Contains(out, c.want) || strings.Contains(out, c.unwanted) {

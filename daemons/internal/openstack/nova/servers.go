@@ -50,6 +50,7 @@ func (p PowerState) IsOn() bool { return p == PowerRunning || p == PowerPaused }
 
 type serverBody struct {
 	ID        string          `json:"id"`
+	Name      string          `json:"name"`
 	ProjectID string          `json:"tenant_id"`
 	UserID    string          `json:"user_id"`
 	Status    string          `json:"status"`

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 // NovaServer is Nova's record of a server.
 type NovaServer struct {
 	nova.Server
+	Name             string
 	Created, Updated time.Time
 	VMState          string
 	// Evacuation is the newest migration record, if its Status is set.
@@ -149,6 +151,9 @@ func (n *Nova) listServers(q url.Values) object {
 			cmp.Or(q.Get("uuid"), s.ID) != s.ID || cmp.Or(q.Get("vm_state"), s.VMState) != s.VMState {
 			continue
 		}
+		if hasName, _ := regexp.MatchString("(?is)"+q.Get("name"), s.Name); !hasName {
+			continue
+		}
 		if page = append(page, s.view()); len(page) == limit {
 			return object{"servers": page, "servers_links": []object{{"rel": "next"}}}
 		}
@@ -160,7 +165,7 @@ func (s *NovaServer) view() object {
 	view := object{
 		"id": s.ID, "status": s.Status, "tenant_id": s.ProjectID, "user_id": s.UserID, "created": s.Created.UTC().Format(time.RFC3339),
 		"flavor": s.Flavor, "OS-EXT-STS:task_state": nullIfEmpty(s.Task), "OS-SRV-USG:launched_at": formatTime(s.LaunchedAt),
-		"OS-EXT-STS:power_state": s.PowerState,
+		"OS-EXT-STS:power_state": s.PowerState, "name": s.Name,
 	}
 	if !s.HidesHost {
 		view["OS-EXT-SRV-ATTR:host"], view["OS-EXT-SRV-ATTR:hypervisor_hostname"] = nullIfEmpty(s.Host), nullIfEmpty(s.Node)
