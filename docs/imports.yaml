@@ -24,8 +24,8 @@ packages:
   nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
-  nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/erasepolicy, internal/hwtext, internal/placeholder,
-    internal/roster, internal/spelling, internal/statedir, nvme, pci]
+  nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/dryrun, internal/erasepolicy, internal/hwtext,
+    internal/placeholder, internal/roster, internal/spelling, internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
   # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
@@ -106,6 +106,8 @@ packages:
   internal/busscan: [pci]
   # the fields of a drive's saved state that the conductor reads too. Out of scope: the other fields.
   internal/drivestate: []
+  # carries the preview of an operator's action on a drive. Out of scope: the checks.
+  internal/dryrun: []
   # decides whether a device may be erased, on the host and on the conductor. Out of scope: I/O.
   internal/erasepolicy: [internal/cardserial, nvme]
   # makes text from hardware safe to store. Out of scope: reading it.
@@ -182,7 +184,7 @@ packages:
     daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/guestdir,
     daemons/internal/hardware, daemons/internal/inventory, daemons/internal/messaging, daemons/internal/openstack/glance,
     daemons/internal/openstack/keystone, daemons/internal/protection, daemons/internal/service, internal/backoff, internal/busscan,
-    nvme, nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
+    internal/dryrun, internal/statedir, nvme, nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
   # reads libvirt's guest definitions. Out of scope: libvirt's API, decisions.
   daemons/internal/guestdir: [daemons/internal/cyborgrpc, daemons/internal/hardware, pci]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
@@ -199,7 +201,8 @@ packages:
     daemons/internal/logging, daemons/internal/openstack/*, daemons/internal/service, daemons/internal/store,
     daemons/internal/store/storeconfig]
   # the program cyborg-manage. Out of scope: SQL, decisions.
-  daemons/internal/cmd/manage: [arq, daemons/internal/**, nvme, nvme/pool, ovo/cyborg, reconcile, reconcile/**, rpc, rpc/amqp]
+  daemons/internal/cmd/manage: [arq, daemons/internal/**, internal/statedir, nvme, nvme/pool, ovo/cyborg, reconcile, reconcile/**,
+    rpc, rpc/amqp]
   # cyborg-standalone: all services in one process. Out of scope: service logic.
   daemons/internal/cmd/standalone: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/**, internal/statedir,
     nvme/pool, ovo, ovo/**, pci, pci/sysfs, reconcile, reconcile/**, rpc, rpc/memory]
@@ -303,7 +306,7 @@ packages:
   daemons/internal/remedy: [daemons/internal/shellword]
   # quotes the arguments of recommended commands. Out of scope: running them.
   daemons/internal/shellword: []
-  # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
+  # SQL for MySQL, PostgreSQL and SQLite, and the rules that need its transactions. Out of scope: other decisions.
   daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/drivestate,
     internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile,
     daemons/internal/protection]

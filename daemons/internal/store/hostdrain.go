@@ -11,7 +11,7 @@ import (
 
 // DrainHost suspends all present and future devices of a host. The caller must reserve them in Placement. Repeating the
 // call keeps the time of the drain, and an empty reason keeps the stored one.
-func (s *Store) DrainHost(ctx context.Context, host, reason string) error {
+func (s *Store) DrainHost(ctx context.Context, host, reason string, audit ...AuditEntry) error {
 	return s.write(ctx, "DrainHost", func(t *tx) error {
 		former, err := t.lockHostState(ctx, host)
 		if err != nil {
@@ -19,13 +19,16 @@ func (s *Store) DrainHost(ctx context.Context, host, reason string) error {
 		}
 		_, err = t.exec(ctx, "UPDATE go_cyborg_hosts SET drained_at = COALESCE(drained_at, "+s.d.clock(0)+"), drain_reason = ? WHERE hostname = ?",
 			[]byte(cmp.Or(reason, former.DrainReason)), host)
-		return err
+		if err != nil {
+			return err
+		}
+		return t.appendOptionalAudit(ctx, audit...)
 	})
 }
 
 // ResumeHost ends a drain. Like [Store.SetDeviceStatus], it withdraws the deployables and returns the claims on them:
 // if the caller fails to update Placement, the next report does.
-func (s *Store) ResumeHost(ctx context.Context, host string) (withdrawn []reconcile.Claim, err error) {
+func (s *Store) ResumeHost(ctx context.Context, host string, audit ...AuditEntry) (withdrawn []reconcile.Claim, err error) {
 	err = s.write(ctx, "ResumeHost", func(t *tx) error {
 		if !t.maybeCommitted {
 			withdrawn = nil
@@ -38,7 +41,10 @@ func (s *Store) ResumeHost(ctx context.Context, host string) (withdrawn []reconc
 			return err
 		}
 		withdrawn, err = t.withdrawHost(ctx, host, func(*reconcile.Device) bool { return true })
-		return err
+		if err != nil {
+			return err
+		}
+		return t.appendOptionalAudit(ctx, audit...)
 	})
 	return withdrawn, err
 }

@@ -65,7 +65,7 @@ func (e *StepRunningError) Error() string {
 // ReleaseStep deletes the lease on an attach handle at an operator's request. The handle is freed unless a request
 // references it. An unexpired lease gives a [*StepRunningError] unless force is set; a missing lease gives an
 // [*arq.NotFoundError].
-func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kind arq.Step, err error) {
+func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool, audit ...AuditEntry) (kind arq.Step, err error) {
 	err = s.write(ctx, "ReleaseStep", func(t *tx) error {
 		row, found, err := t.lockHandleLease(ctx, handle)
 		kind = leaseKind(row.Resource)
@@ -82,7 +82,10 @@ func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kin
 		if err := t.freeUnreferenced(ctx, value(row.HandleID)); err != nil {
 			return err
 		}
-		return t.deleteHandleLease(ctx, handle, kind)
+		if err := t.deleteHandleLease(ctx, handle, kind); err != nil {
+			return err
+		}
+		return t.appendOptionalAudit(ctx, audit...)
 	})
 	return kind, err
 }

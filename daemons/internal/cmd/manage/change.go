@@ -14,46 +14,21 @@ import (
 
 // changeFlags returns the flags of every command that changes something, followed by a command's own.
 func changeFlags(own ...config.Option) []config.Option {
-	return slices.Concat(cli.OutputFlags(), reasonAndDryRunFlags(), own)
-}
-
-func reasonAndDryRunFlags() []config.Option {
-	return []config.Option{
-		cli.StringFlag("reason TEXT", "note for the audit log"),
-		cli.BoolFlag("dry-run", "run the checks and change nothing"),
-	}
+	return slices.Concat(cli.OutputFlags(), cli.ChangeFlags(), own)
 }
 
 // change is embedded in the result of every command that changes something.
-type change struct {
-	Changed bool `json:"changed"` // false in a dry run
-	DryRun  bool `json:"dry_run"`
-	// Needed is false if there was nothing to change.
-	Needed bool `json:"needed"`
-}
+type change struct{ cli.Change }
 
 // changeResult is a struct that embeds [change].
 type changeResult interface {
-	describeUnchanged() string
+	cli.ChangeResult
 	isNeeded() bool
 }
 
 func (c change) isNeeded() bool { return c.Needed }
 
-// describeUnchanged returns "" after a change.
-func (c change) describeUnchanged() string {
-	switch {
-	case c.DryRun:
-		return "dry run: nothing was changed"
-	case !c.Changed:
-		return "nothing changed"
-	}
-	return ""
-}
-
-func (s *session) newChange(isNeeded bool) change {
-	return change{Changed: isNeeded && !s.isDryRun(), DryRun: s.isDryRun(), Needed: isNeeded}
-}
+func (s *session) newChange(isNeeded bool) change { return change{cli.NewChange(s.Call, isNeeded)} }
 
 func (s *session) isDryRun() bool { return s.Bool("dry-run") }
 
@@ -90,17 +65,24 @@ func (s *session) requireReason(risk string) error {
 	return nil
 }
 
-// auditChange records a change that has been made, even if the command was interrupted since. It does nothing in a dry
-// run or without the extension tables.
-func (s *session) auditChange(ctx context.Context, action, subject, detail string) error {
-	if s.isDryRun() {
+// runAudited stores the entry and then applies a change, so that a crash leaves no change unrecorded. If apply fails, a
+// second entry says so. Without the extension tables, the change is applied unrecorded.
+//
+// It is for a change outside the database, or of several transactions. Any other command passes its entry to the store
+// method that makes the change.
+func (s *session) runAudited(ctx context.Context, entry store.AuditEntry, apply func() error) error {
+	if err := s.store.AppendAudit(ctx, entry); store.IgnoreNoExtensions(err) != nil {
+		return fmt.Errorf("nothing was changed, because the audit log cannot be written: %w", err)
+	}
+	failure := apply()
+	if failure == nil {
 		return nil
 	}
-	err := s.store.AppendAudit(context.WithoutCancel(ctx), s.newAuditEntry(action, subject, s.appendReason(detail)))
-	if store.IgnoreNoExtensions(err) != nil {
-		return fmt.Errorf("made the change, but cannot write the audit log: %w", err)
+	outcome := s.newAuditEntry(entry.Action, entry.Subject, "failed: "+failure.Error())
+	if err := s.store.AppendAudit(context.WithoutCancel(ctx), outcome); store.IgnoreNoExtensions(err) != nil {
+		fmt.Fprintln(s.Stderr, "warning: the audit log has the command, but not its outcome:", err)
 	}
-	return nil
+	return failure
 }
 
 // writePartialChange is like writeChange, and returns the failure. It prints nothing if that came before any change.
@@ -111,18 +93,6 @@ func (s *session) writePartialChange(failure error, result changeResult, lines .
 	return errors.Join(failure, s.writeChange(result, lines...))
 }
 
-// writeChange prints the result as JSON. In other formats it prints the lines, and says so if nothing has changed.
 func (s *session) writeChange(result changeResult, lines ...string) error {
-	if s.Format() == "json" {
-		return cli.WriteJSON(s.Stdout, result)
-	}
-	if note := result.describeUnchanged(); note != "" {
-		lines = append(slices.Clone(lines), note)
-	}
-	for _, line := range lines {
-		if _, err := fmt.Fprintln(s.Stdout, cli.Printable(line)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cli.WriteChange(s.Call, result, lines...)
 }

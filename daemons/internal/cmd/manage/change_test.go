@@ -55,6 +55,7 @@ func (c cloud) checkChange(tc changeCase) {
 	if diff := cmp.Diff(before, c.dumpState()); diff != "" {
 		c.Errorf("the dry run has changed the cloud:\n%s", diff)
 	}
+	c.wantNoChangeWithoutAudit(line)
 	c.wantChange(line, reportedChange{Changed: true, Needed: true})
 	c.run("audit-log", 0, reason)
 	if tc.refusesRepeat {

@@ -1,17 +1,15 @@
 package manage
 
 import (
-	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -54,7 +52,7 @@ func (s *session) newForcedRecord(d reconcile.Device, host string) forcedRecord 
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
 		Device: d.UUID, Host: host, Address: fleet.AddressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
 	}
-	r.User, r.SudoUser = s.currentUser()
+	r.User, r.SudoUser = s.CurrentUser()
 	return r
 }
 
@@ -77,47 +75,12 @@ type auditTrail struct {
 }
 
 // write appends a record and syncs it to disk.
-func (a auditTrail) write(r forcedRecord) (err error) {
+func (a auditTrail) write(r forcedRecord) error {
 	r.Time = time.Now().UTC()
-	text, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	f, err := os.OpenFile(a.file, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o640)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if !endsWithNewline(f) { // the last record was truncated, for example by a full disk
-		text = append([]byte("\n"), text...)
-	}
-	if _, err := f.Write(append(text, '\n')); err != nil {
-		return err
-	}
-	if err := errors.Join(f.Sync(), syncParentDir(a.file)); err != nil {
+	if err := statedir.AppendJSON(a.file, r); err != nil {
 		return err
 	}
 	a.log.Warn("operator marked a device clean", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
 		"sudo_user", r.SudoUser, "device", r.Device, "host", r.Host, "address", r.Address, "serial", r.Serial, "record", a.file)
 	return nil
-}
-
-// endsWithNewline reports whether the file is empty or ends with a newline.
-func endsWithNewline(f *os.File) bool {
-	size, err := f.Seek(0, io.SeekEnd)
-	if err != nil || size == 0 {
-		return true
-	}
-	last := make([]byte, 1)
-	_, err = f.ReadAt(last, size-1)
-	return err != nil || last[0] == '\n'
-}
-
-// syncParentDir syncs the file's directory, so that a new file survives a power failure.
-func syncParentDir(file string) error {
-	d, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
@@ -35,7 +34,7 @@ func (s *session) drainHost(ctx context.Context) error {
 	host, reason := s.Args[0], s.String("reason")
 	before, err := s.store.HostState(ctx, host)
 	if err == nil {
-		err = s.store.DrainHost(s.withDryRun(ctx), host, reason)
+		err = s.store.DrainHost(s.withDryRun(ctx), host, reason, s.newAuditEntry("host drain", host, s.appendReason("")))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot drain host %q: %w", host, err)
@@ -46,11 +45,10 @@ func (s *session) drainHost(ctx context.Context) error {
 	if s.isDryRun() {
 		return s.writeDrainStatus(ctx, status)
 	}
-	auditErr := s.auditChange(ctx, "host drain", host, "")
 	if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: capacity.Suspended}); err != nil {
 		return fmt.Errorf("the drain is stored, but devices may be schedulable until a conductor reaches Placement; repeat the command to be sure: %w", err)
 	}
-	return errors.Join(auditErr, s.writeDrainStatus(ctx, status))
+	return s.writeDrainStatus(ctx, status)
 }
 
 func (s *session) resumeHost(ctx context.Context) error {
@@ -78,15 +76,14 @@ func (s *session) endDrain(ctx context.Context, host string) error {
 	if err := s.cloud.Placement.Ping(ctx); err != nil {
 		return fmt.Errorf("the host stays drained: %w", err)
 	}
-	withdrawn, err := s.store.ResumeHost(ctx, host)
+	withdrawn, err := s.store.ResumeHost(ctx, host, s.newAuditEntry("host resume", host, s.appendReason("")))
 	if err != nil {
 		return err
 	}
-	auditErr := s.auditChange(ctx, "host resume", host, "")
 	if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: capacity.AllDevices, Claims: withdrawn}); err != nil {
 		return fmt.Errorf("the drain has ended, but some devices stay unschedulable until a conductor reaches Placement or the command is repeated: %w", err)
 	}
-	return auditErr
+	return nil
 }
 
 // completeResume releases the units that an interrupted resume has left withheld. It fails if that resume, or a report in

@@ -76,11 +76,7 @@ func (s *session) forgetHost(ctx context.Context) error {
 	removesState := err == nil && state.Host != "" && !s.Bool("orphans")
 	result := s.newRemoval(host, removed, removesState)
 	lines := s.describeRemoval(result)
-	summary := fmt.Sprintf("%s %d devices and %d orphaned providers", s.chooseTense("removed", "would remove"), len(removed.Devices), len(removed.Providers))
-	if err == nil || result.Needed {
-		detail := strings.Join(slices.Concat([]string{summary}, removed.Devices, removed.Providers), "; ")
-		err = errors.Join(err, s.auditChange(ctx, "host forget", host, detail))
-	}
+	summary := summarizeRemoval(s.chooseTense("removed", "would remove"), removed)
 	err = s.writePartialChange(err, result, append(lines, summary+" of "+host)...)
 	if err != nil || !removeQueue || s.isDryRun() {
 		return err
@@ -91,11 +87,29 @@ func (s *session) forgetHost(ctx context.Context) error {
 	return nil
 }
 
-func (s *session) removeHost(ctx context.Context, host string) (conductor.Forgotten, error) {
+func summarizeRemoval(verb string, removed conductor.Forgotten) string {
+	return fmt.Sprintf("%s %d devices and %d orphaned providers", verb, len(removed.Devices), len(removed.Providers))
+}
+
+// removeHost returns what it has removed even after an error. A dry run returns what it would remove.
+func (s *session) removeHost(ctx context.Context, host string) (removed conductor.Forgotten, err error) {
 	forgetter := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity, Providers: s.cloud.Placement}
-	if !s.isDryRun() {
-		return forgetter.Forget(ctx, host, s.Bool("orphans"))
+	planned, err := s.previewRemoval(ctx, forgetter, host)
+	names := slices.Concat(planned.Devices, planned.Providers)
+	// An error can concern only a part: one allocated orphan does not keep the others from being removed.
+	isRefused := err != nil && len(names) == 0
+	if s.isDryRun() || isRefused {
+		return planned, err
 	}
+	detail := strings.Join(append([]string{summarizeRemoval("removing", planned)}, names...), "; ")
+	err = s.runAudited(ctx, s.newAuditEntry("host forget", host, s.appendReason(detail)), func() (err error) {
+		removed, err = forgetter.Forget(ctx, host, s.Bool("orphans"))
+		return err
+	})
+	return removed, err
+}
+
+func (s *session) previewRemoval(ctx context.Context, forgetter conductor.Forgetter, host string) (conductor.Forgotten, error) {
 	removed, err := forgetter.Preview(ctx, host, s.Bool("orphans"))
 	if err != nil || s.Bool("orphans") {
 		return removed, err

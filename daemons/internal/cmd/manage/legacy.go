@@ -15,7 +15,7 @@ func (t Tool) ConductorCommands() []cli.Command {
 	}
 	changingAlias := func(c cli.Command, use, example, current string) cli.Command {
 		c = alias(c, use, example, current)
-		c.Flags = reasonAndDryRunFlags()
+		c.Flags = cli.ChangeFlags()
 		return c
 	}
 	plan := alias(t.hostPlanCommand(), "plan --hostname HOST", "plan --hostname compute-1", "host plan")

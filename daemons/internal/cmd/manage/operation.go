@@ -67,7 +67,7 @@ type releasedOperation struct {
 
 func (s *session) releaseOperation(ctx context.Context) error {
 	handle := s.Args[0]
-	kind, err := s.store.ReleaseStep(s.withDryRun(ctx), handle, s.Bool("force"))
+	kind, err := s.releaseLease(ctx, handle)
 	if _, running := errors.AsType[*store.StepRunningError](err); running {
 		return fmt.Errorf("%w: wait for it; %s", err, forceReleaseWarning)
 	}
@@ -81,10 +81,20 @@ func (s *session) releaseOperation(ctx context.Context) error {
 	if kind == arq.StepClean {
 		lines = append(lines, "the drive stays reserved until it is erased; the agent resumes or restarts the erase")
 	}
+	return s.writeChange(releasedOperation{Handle: handle, Kind: kind, change: s.newChange(true)}, lines...)
+}
+
+// releaseLease always begins with a dry run, because the audit entry names the kind of the operation.
+func (s *session) releaseLease(ctx context.Context, handle string) (arq.Step, error) {
+	isForced := s.Bool("force")
+	kind, err := s.store.ReleaseStep(store.WithDryRun(ctx), handle, isForced)
+	if err != nil || s.isDryRun() {
+		return kind, err
+	}
 	detail := string(kind) + " operation"
-	if s.Bool("force") {
+	if isForced {
 		detail += ", forced"
 	}
-	err = s.auditChange(ctx, "operation release", handle, detail)
-	return s.writePartialChange(err, releasedOperation{Handle: handle, Kind: kind, change: s.newChange(true)}, lines...)
+	_, err = s.store.ReleaseStep(ctx, handle, isForced, s.newAuditEntry("operation release", handle, s.appendReason(detail)))
+	return kind, err
 }

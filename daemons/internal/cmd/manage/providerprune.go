@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
@@ -24,11 +23,28 @@ func (t Tool) providerPruneCommand() cli.Command {
 
 func (s *session) pruneProviders(ctx context.Context) error {
 	host := s.Args[0]
-	names, err := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity}.PruneProviders(ctx, host, s.isDryRun())
+	names, err := s.deleteEmptyProviders(ctx, host)
 	result := s.newRemoval(host, conductor.Forgotten{Providers: names}, false)
 	if !result.Needed {
 		return s.writePartialChange(err, result, "host "+host+" has no empty providers")
 	}
-	err = errors.Join(err, s.auditChange(ctx, "provider prune", host, strings.Join(names, ", ")))
 	return s.writePartialChange(err, result, append(s.describeRemoval(result), refreshAdvice)...)
+}
+
+// deleteEmptyProviders returns the deleted providers even after an error. A dry run returns those that it would delete.
+func (s *session) deleteEmptyProviders(ctx context.Context, host string) (deleted []string, err error) {
+	forgetter := conductor.Forgetter{Store: s.store, Placement: s.plane.Capacity}
+	planned, err := forgetter.PruneProviders(ctx, host, true)
+	if s.isDryRun() || len(planned) == 0 {
+		return planned, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	entry := s.newAuditEntry("provider prune", host, s.appendReason(strings.Join(planned, ", ")))
+	err = s.runAudited(ctx, entry, func() (err error) {
+		deleted, err = forgetter.PruneProviders(ctx, host, false)
+		return err
+	})
+	return deleted, err
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -47,10 +46,9 @@ func (s *session) syncProvider(ctx context.Context) error {
 	if s.isDryRun() {
 		return s.writeChange(result, append(before, "would rewrite provider "+name)...)
 	}
-	if err := s.store.AppendAudit(ctx, s.newAuditEntry("provider sync", d.UUID, s.appendReason(name))); store.IgnoreNoExtensions(err) != nil {
-		return err
-	}
-	if err := s.plane.Capacity.RewriteProvider(ctx, host, name, traits); err != nil {
+	entry := s.newAuditEntry("provider sync", d.UUID, s.appendReason(name))
+	rewrite := func() error { return s.plane.Capacity.RewriteProvider(ctx, host, name, traits) }
+	if err := s.runAudited(ctx, entry, rewrite); err != nil {
 		return fmt.Errorf("cannot rewrite provider %q: %w", name, err)
 	}
 	if after, err := s.plane.Capacity.CompareProvider(ctx, host, name, traits); err == nil { // withheld units remain a difference
