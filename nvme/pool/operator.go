@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/dryrun"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
@@ -69,12 +71,34 @@ func (m *Manager) Adopt(ctx context.Context, address, serial string) error {
 	if o.entry.State == nvme.Available && m.obstacle(o) == "" {
 		return o.refuse("it is clean and available: there is nothing to adopt")
 	}
-	err = m.dir.writeMarker(o.location(), adoptionMarker, time.Now())
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(string(m.dir)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the state directory does not exist; start the service first: %w", err)
 	}
-	m.requestPass()
-	return err
+	if preview := dryrun.From(ctx); preview != nil {
+		preview.IsRepeat = m.dir.isAdopted(o.location())
+		preview.Obstacle = m.describeEraseObstacle(ctx, o)
+		return nil
+	}
+	defer m.requestPass()
+	return m.dir.writeMarker(o.location(), adoptionMarker, time.Now())
+}
+
+// describeEraseObstacle explains what keeps a drive from being erased although an operator allows it, or returns "".
+// The ledger can have further reasons.
+func (m *Manager) describeEraseObstacle(ctx context.Context, o *observation) string {
+	if o.entry.State == nvme.Failed {
+		return "its last erase failed: " + m.cfg.Terms.Retry(o.entry.Device)
+	}
+	if held := m.describeHeldController(ctx, o); held != "" {
+		return held
+	}
+	if o.entry.State == nvme.Cleaning { // commands to the drive could block until the erase ends
+		return ""
+	}
+	if _, err := m.explainErase(ctx, o); isPlanRefused(err) {
+		return err.Error()
+	}
+	return ""
 }
 
 // Force declares a drive clean although its last erase failed. It is for a ledger that cannot pass on a [Consent]. The
@@ -86,6 +110,10 @@ func (m *Manager) Force(ctx context.Context, address, serial string) error {
 		return err
 	case o.entry.State != nvme.Failed || !o.saved.Failed || o.saved.Token == "":
 		return o.refuse("this host has recorded no failed erase that is waiting for an operator")
+	}
+	if preview := dryrun.From(ctx); preview != nil {
+		preview.IsRepeat = m.dir.readForcedToken(o.location()) == o.saved.Token
+		return nil
 	}
 	return statedir.WriteFile(m.dir.path(o.location(), forceMarker), []byte(o.saved.Token+"\n"))
 }
@@ -109,6 +137,10 @@ func (m *Manager) Erase(ctx context.Context, address, serial string) error {
 		return o.refuse("its last erase failed: " + m.cfg.Terms.Retry(o.entry.Device))
 	case !o.isFree() || m.obstacle(o) != "":
 		return o.refuse("it is not available: " + cmp.Or(m.obstacle(o), "an erase is already scheduled"))
+	}
+	if preview := dryrun.From(ctx); preview != nil {
+		preview.Obstacle = m.describeEraseObstacle(ctx, o)
+		return nil
 	}
 	defer m.requestPass()
 	return m.ledger.MarkDirty(ctx, o.entry.Device, "an operator requested an erase")

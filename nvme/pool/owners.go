@@ -3,9 +3,7 @@ package pool
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/nvme"
@@ -86,8 +84,7 @@ func (m *Manager) isForced(o *observation) bool {
 	if !o.saved.Failed {
 		return false
 	}
-	token, _ := os.ReadFile(m.dir.path(o.saved.location(), forceMarker)) // without a marker there is no token
-	onHost := Entry{State: o.entry.State, Consent: Consent{ForceAvailable, strings.TrimSpace(string(token))}}
+	onHost := Entry{State: o.entry.State, Consent: Consent{ForceAvailable, m.dir.readForcedToken(o.saved.location())}}
 	isForcedOnHost := o.entry.State.InService() && o.saved.IsForced(onHost)
 	return o.saved.IsForced(o.entry) || isForcedOnHost
 }

@@ -144,6 +144,12 @@ func (d stateDir) lastHostUse(l location) time.Time {
 	return at
 }
 
+// readForcedToken returns the token of the failed erase that an operator has overridden, or "".
+func (d stateDir) readForcedToken(l location) string {
+	token, _ := os.ReadFile(d.path(l, forceMarker)) // without a marker there is no token
+	return strings.TrimSpace(string(token))
+}
+
 func (d stateDir) isAdopted(l location) bool {
 	_, err := os.Stat(d.path(l, adoptionMarker))
 	return err == nil

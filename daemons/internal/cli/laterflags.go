@@ -9,6 +9,9 @@ import (
 // laterFlags lists, by command, the flags that share a prefix with a flag of an earlier release. The numbers are those
 // of the releases in docs/compatibility.md. `make compat` fails if an entry is missing.
 var laterFlags = map[string]map[string]int{
+	"cyborg-agent nvme adopt":               {"dry-run": 6},
+	"cyborg-agent nvme erase":               {"dry-run": 6},
+	"cyborg-agent nvme force-available":     {"dry-run": 6},
 	"cyborg-conductor forget-host":          {"output": 3, "dry-run": 6, "reason": 6},
 	"cyborg-conductor nvme force-available": {"dry-run": 6, "reason": 6},
 	"cyborg-conductor nvme retry":           {"dry-run": 6, "reason": 6},

@@ -35,14 +35,16 @@ func (d Daemon) nvmeCommand() cli.Command {
 			Example: Program + " nvme verify 0000:5e:00.0", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.sampleDrive),
 		}, {
 			Use: "adopt ADDRESS --serial SERIAL", Short: "Allow the agent to erase a drive that holds unknown data",
+			Flags:   cli.ChangeFlags(),
 			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adoptDrive),
 		}, {
 			Use: "erase ADDRESS --serial SERIAL", Short: "Erase an available drive again",
+			Flags:   cli.ChangeFlags(),
 			Example: Program + " nvme erase 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.eraseDrive),
 		}, {
 			Use: "force-available ADDRESS --serial SERIAL --force", Short: "Confirm on this host that a drive whose erase failed is clean",
 			Long:    "Needed only if the conductors cannot pass on cyborg-manage device mark-clean. Warning: the next guest can read what is on the drive.",
-			Flags:   []config.Option{cli.BoolFlag("force", "confirm that the drive was erased by other means")},
+			Flags:   append(cli.ChangeFlags(), cli.BoolFlag("force", "confirm that the drive was erased by other means")),
 			Example: Program + " nvme force-available 0000:5e:00.0 --serial S4CNNX0N800123 --force", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.forceDrive),
 		}, {
 			Use: "udev-rules", Short: "Print udev rules that stop the host from activating volumes on managed drives",
@@ -54,9 +56,10 @@ func (d Daemon) nvmeCommand() cli.Command {
 // nvmeTool is one run of an nvme sub-command.
 type nvmeTool struct {
 	*cli.Call
-	daemon Daemon
-	drives *nvmedriver.Driver
-	cfg    *config.Config
+	daemon   Daemon
+	drives   *nvmedriver.Driver
+	cfg      *config.Config
+	stateDir string
 }
 
 // withDrives returns a command body that loads nvme_driver and runs body.
@@ -86,7 +89,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 		if err != nil {
 			return err
 		}
-		return body(nvmeTool{Call: call, daemon: d, drives: loaded[0].(*nvmedriver.Driver), cfg: cfg}, ctx)
+		return body(nvmeTool{Call: call, daemon: d, drives: loaded[0].(*nvmedriver.Driver), cfg: cfg, stateDir: options.NVMe.Folder}, ctx)
 	}
 }
 
@@ -96,61 +99,6 @@ func (t nvmeTool) sampleDrive(ctx context.Context) error {
 		return err
 	}
 	return cli.WriteJSON(t.Stdout, samples)
-}
-
-// adoptDrive allows a drive to be erased. The command needs a conductor, because only the conductor knows whether a
-// guest has the drive.
-func (t nvmeTool) adoptDrive(ctx context.Context) error {
-	address, serial := t.Args[0], t.String("serial")
-	if serial == "" {
-		return cli.Usagef("--serial is required")
-	}
-	if err := t.stored(ctx); err != nil {
-		return fmt.Errorf("not adopted: cannot check whether a guest has the drive: %w", err)
-	}
-	if err := t.drives.Adopt(ctx, address, serial); err != nil {
-		return err
-	}
-	state := ""
-	for _, s := range t.drives.Drives() {
-		if s.Address == address && s.State == nvme.Failed {
-			state = "; it is in error, so run cyborg-manage device clean " + s.Device + " as well"
-		}
-	}
-	_, err := fmt.Fprintf(t.Stdout, "%s is adopted: the agent erases it in its next pass%s\n", address, state)
-	return err
-}
-
-// eraseDrive moves an available drive to pending_cleaning. The running agent performs the erase.
-func (t nvmeTool) eraseDrive(ctx context.Context) error {
-	address, serial := t.Args[0], t.String("serial")
-	if serial == "" {
-		return cli.Usagef("--serial is required")
-	}
-	if err := t.stored(ctx); err != nil {
-		return fmt.Errorf("not erased: cannot check whether a guest has the drive: %w", err)
-	}
-	if err := t.drives.Erase(ctx, address, serial); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(t.Stdout, "%s is pending_cleaning: the agent erases it in its next pass\n", address)
-	return err
-}
-
-// forceDrive records an operator's consent that the conductor cannot pass on.
-func (t nvmeTool) forceDrive(ctx context.Context) error {
-	address, serial := t.Args[0], t.String("serial")
-	if serial == "" || !t.Bool("force") {
-		return cli.Usagef("--serial and --force are required")
-	}
-	if err := t.stored(ctx); err != nil {
-		return fmt.Errorf("not confirmed: cannot read the state of the drive: %w", err)
-	}
-	if err := t.drives.Force(ctx, address, serial); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(t.Stdout, "%s is confirmed as clean: now run cyborg-manage device mark-clean DEVICE --reason TEXT\n", address)
-	return err
 }
 
 // stored passes the conductor's inventory of this host to the driver.
