@@ -28,7 +28,7 @@ help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## Run the demonstration on a recorded PCI tree, in one process.
-	$(GO) run ./daemons/cyborg-standalone demo
+	@$(GO) run ./daemons/cyborg-standalone demo
 
 sample: ## Regenerate the sample configuration, the reference pages and the man pages.
 	$(GO) run ./daemons/cyborg-agent sample-config >daemons/cyborg.conf.sample.new

@@ -36,13 +36,49 @@ func TestMainJSON(t *testing.T) {
 func TestMainTables(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
-	if code := Main(context.Background(), nil, &stdout, &stderr); code != 0 {
+	if code := Main(context.Background(), []string{"-o", "table"}, &stdout, &stderr); code != 0 {
 		t.Fatalf("exit code %d: %s\n%s", code, stderr.String(), stdout.String())
 	}
 	for _, s := range allSteps() {
 		if !strings.Contains(stdout.String(), "ok    "+s.name+":") {
 			t.Errorf("no line says that %s is ok", s.name)
 		}
+	}
+}
+
+func TestDefaultOutputFitsOneScreenAndMatchesTheReadme(t *testing.T) {
+	t.Parallel()
+	var stdout, stderr bytes.Buffer
+	if code := Main(t.Context(), nil, &stdout, &stderr); code != 0 {
+		t.Fatalf("exit code %d: %s\n%s", code, stderr.String(), stdout.String())
+	}
+	rows := strings.Split(stdout.String(), "\n")
+	if len(rows) > 24 {
+		t.Errorf("the story has %d lines, want at most 24", len(rows))
+	}
+	for _, row := range rows {
+		if len(row) > 80 {
+			t.Errorf("%q has %d columns, want at most 80", row, len(row))
+		}
+	}
+	readme, err := os.ReadFile("../../../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "$ make demo\n" + stdout.String() + "```"; !strings.Contains(string(readme), want) {
+		t.Errorf("README.md lacks this sample:\n%s", want)
+	}
+}
+
+func TestStoryShowsAFailedStepInPlaceOfItsText(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	failing := step{name: "nvme", play: func(*scenario, context.Context, detail) error { return os.ErrPermission }}
+	if err := (&story{out: &out}).tell(failing.run(t.Context(), &scenario{})); err != nil {
+		t.Fatal(err)
+	}
+	if want := "4. Erase\n   FAIL nvme: permission denied\n"; out.String() != want {
+		t.Errorf("the story is %q, want %q", out.String(), want)
 	}
 }
 

@@ -41,6 +41,7 @@ type Result struct {
 	Detail map[string]any `json:"detail"`
 
 	title string
+	story []string // empty if the step failed
 }
 
 // run runs the step and returns its result.
@@ -50,7 +51,9 @@ func (s step) run(ctx context.Context, w *scenario) Result {
 	if err := s.play(w, ctx, d); err != nil {
 		r.OK = false
 		d["failure"] = err.Error()
+		return r
 	}
+	r.story = w.narrate(s.name, d)
 	return r
 }
 
