@@ -27,6 +27,8 @@ type Transport interface {
 	// Listen declares the queues of s and passes their messages to r, one at a time. It reconnects if the connection is
 	// lost. When ctx is done, it deletes the queues that only this listener uses and returns nil. It returns an error
 	// if s cannot be served at all or the transport is closed.
+	//
+	// The listeners of a topic share its queue, so listening on a notification topic takes messages from its other consumers.
 	Listen(ctx context.Context, s Source, r Receiver) error
 	// NewReplyQueue returns a name for a reply queue, unique on the broker.
 	NewReplyQueue() string
