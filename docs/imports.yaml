@@ -308,7 +308,7 @@ packages:
   daemons/internal/shellword: []
   # SQL for MySQL, PostgreSQL and SQLite, and the rules that need its transactions. Out of scope: other decisions.
   daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/drivestate,
-    internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile,
+    internal/cardserial, internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile,
     daemons/internal/protection]
   # a simulated SQLite clock for tests. Out of scope: test cases.
   daemons/internal/store/simclock: []

@@ -55,6 +55,7 @@ func classifyColumns() map[string]columnClasses {
 		},
 		"alembic_version": {}, "device_profiles": {}, "reservations": {},
 		"go_cyborg_version": {}, "go_cyborg_erase_waits": {}, "go_cyborg_audit_log": {}, "go_cyborg_project_pins": {}, "go_cyborg_machines": {},
+		"go_cyborg_events": {},
 	}
 }
 

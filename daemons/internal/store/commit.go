@@ -69,6 +69,9 @@ func (s *Store) Remove(ctx context.Context, d *reconcile.Device) error {
 
 // deleteDevice deletes a locked device and its child rows.
 func (t *tx) deleteDevice(ctx context.Context, id int64) error {
+	if err := t.recordDeviceEvent(ctx, id, eventRow{Kind: EventRemoved}); err != nil {
+		return err
+	}
 	var deployables []int64
 	if err := t.selectAll(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ? ORDER BY id", id); err != nil {
 		return err
@@ -129,6 +132,9 @@ func (t *tx) readDevice(ctx context.Context, id int64) (*reconcile.Device, error
 func (t *tx) applyChange(ctx context.Context, d *reconcile.Device, step reconcile.Step) error {
 	switch s := step.(type) {
 	case reconcile.SetBoard:
+		if err := t.recordDriveChange(ctx, d, s); err != nil {
+			return err
+		}
 		_, err := t.exec(ctx, "UPDATE devices SET `type` = ?, vendor = ?, model = ?, std_board_info = ?, vendor_board_info = ? WHERE id = ?",
 			s.Type, s.Vendor, s.Model, s.StdBoardInfo, s.VendorBoardInfo, d.ID)
 		return err

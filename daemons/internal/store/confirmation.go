@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -14,7 +15,7 @@ import (
 func (s *Store) IdentifyFunctions(
 	ctx context.Context, host string, found map[hardware.Address]*hardware.Address, e AuditEntry,
 ) (isChange bool, err error) {
-	return s.saveConfirmation(ctx, host, e, func(register *hardware.Register, status hardware.Status) error {
+	return s.saveConfirmation(ctx, host, slices.Collect(maps.Keys(found)), e, func(register *hardware.Register, status hardware.Status) error {
 		return register.Confirm(found, status)
 	})
 }
@@ -26,7 +27,7 @@ func (s *Store) ConfirmClean(ctx context.Context, host string, functions []hardw
 	for _, function := range functions {
 		found[function] = &function
 	}
-	return s.saveConfirmation(ctx, host, e, func(register *hardware.Register, status hardware.Status) error {
+	return s.saveConfirmation(ctx, host, functions, e, func(register *hardware.Register, status hardware.Status) error {
 		for _, m := range status.Mismatches {
 			isInDoubt := found[m.Address] != nil && m.Kind != hardware.Uncleaned && m.Kind != hardware.Reselected
 			if isInDoubt || m.Kind == hardware.Unidentified {
@@ -43,7 +44,7 @@ func (s *Store) ConfirmClean(ctx context.Context, host string, functions []hardw
 }
 
 func (s *Store) saveConfirmation(
-	ctx context.Context, host string, e AuditEntry, confirm func(*hardware.Register, hardware.Status) error,
+	ctx context.Context, host string, functions []hardware.Address, e AuditEntry, confirm func(*hardware.Register, hardware.Status) error,
 ) (isChange bool, err error) {
 	err = s.write(ctx, "IdentifyFunctions", func(t *tx) error {
 		record, register, err := t.lockRegister(ctx, host)
@@ -61,7 +62,7 @@ func (s *Store) saveConfirmation(
 		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil { // so that the next period reaches checkCensus
 			return err
 		}
-		return t.appendAudit(ctx, e)
+		return t.appendFunctionAudit(ctx, e, host, functions...)
 	})
 	return isChange, err
 }

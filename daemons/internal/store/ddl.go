@@ -64,14 +64,16 @@ func dropOldTable(name string) ddl {
 
 // apply makes the change unless it has been made.
 func (d ddl) apply(ctx context.Context, s *Store) error {
-	return s.write(ctx, opUpgrade, func(t *tx) error {
-		if d.pending != "" {
-			var pending bool
-			if _, err := t.selectOne(ctx, &pending, d.pending, d.args...); err != nil || !pending {
-				return err
-			}
+	return s.write(ctx, opUpgrade, func(t *tx) error { return d.applyIn(ctx, t) })
+}
+
+func (d ddl) applyIn(ctx context.Context, t *tx) error {
+	if d.pending != "" {
+		var pending bool
+		if _, err := t.selectOne(ctx, &pending, d.pending, d.args...); err != nil || !pending {
+			return err
 		}
-		_, err := t.exec(ctx, d.sql)
-		return err
-	})
+	}
+	_, err := t.exec(ctx, d.sql)
+	return err
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -22,19 +23,44 @@ const (
 // should update Placement and then pass the returned claims to [Store.Offer]. If the caller does not, the next report
 // publishes the deployables. A device in maintenance stays published, because every report reserves its inventory.
 func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error) {
-	return s.setDeviceStatus(ctx, id, func(t *tx, _ string, recorded disablement) (string, error) {
+	return s.SetDeviceStatusAs(ctx, "", id, status)
+}
+
+// SetDeviceStatusAs is like [Store.SetDeviceStatus], and audits a change if the extension tables exist. Without an actor, it only
+// keeps the recorded reasons and members up to date.
+func (s *Store) SetDeviceStatusAs(ctx context.Context, actor, id, status string) (withdrawn []reconcile.Claim, err error) {
+	entry := newStatusEntry(orDefault(actor, unknownActor), strings.ToLower(id), status)
+	return s.setDeviceStatus(ctx, id, func(t *tx, was string, recorded disablement) (string, error) {
+		isAudited := actor != "" && was != status
+		if isAudited {
+			var err error
+			if recorded, err = t.auditMissedChange(ctx, entry.Subject, was, recorded); err != nil {
+				return status, IgnoreNoExtensions(err)
+			}
+		}
 		endsRecord := status == reconcile.StatusEnabled && !recorded.isEmpty()
-		widensRecord := status != reconcile.StatusEnabled && recorded.hasNamedMember
-		if endsRecord || widensRecord {
-			return status, t.appendAudit(ctx, newAPIStatusEntry(id, status))
+		widensRecord := status != reconcile.StatusEnabled && recorded.hasNamedMember && !recorded.coversWholeDevice()
+		if isAudited || endsRecord || widensRecord {
+			return status, t.appendOptionalAudit(ctx, entry)
 		}
 		return status, nil
 	})
 }
 
-// newAPIStatusEntry describes a change that has no audit entry of its own.
-func newAPIStatusEntry(device, status string) AuditEntry {
-	e := AuditEntry{ID: uuid.NewString(), Actor: "REST API", Action: ActionDisable, Subject: device}
+const unknownActor = "unknown"
+
+// auditMissedChange brings the audit log in line with a device's status, as after a change through a Python or older API.
+func (t *tx) auditMissedChange(ctx context.Context, device, status string, recorded disablement) (disablement, error) {
+	isEnabled := status == reconcile.StatusEnabled
+	if isEnabled == recorded.isEmpty() {
+		return recorded, nil
+	}
+	missed := newStatusEntry(unknownActor, device, status)
+	return recorded.apply(missed), t.appendAudit(ctx, missed)
+}
+
+func newStatusEntry(actor, device, status string) AuditEntry {
+	e := AuditEntry{ID: uuid.NewString(), Actor: actor, Action: ActionDisable, Subject: device}
 	if status == reconcile.StatusEnabled {
 		e.Action = ActionEnable
 	}
@@ -61,14 +87,9 @@ func (s *Store) SetDeviceStatusAudited(ctx context.Context, e AuditEntry, member
 	entries := splitByMember(e, members)
 	var result StatusChange
 	withdrawn, err := s.setDeviceStatus(ctx, e.Subject, func(t *tx, was string, before disablement) (string, error) {
-		wasEnabled := was == reconcile.StatusEnabled
-		if isOutdated := wasEnabled != before.isEmpty(); isOutdated { // as after a change through an API
-			missed := newAPIStatusEntry(e.Subject, was)
-			missed.Actor = "unknown"
-			before = before.apply(missed)
-			if err := t.appendAudit(ctx, missed); err != nil {
-				return "", err
-			}
+		before, err := t.auditMissedChange(ctx, e.Subject, was, before)
+		if err != nil {
+			return "", err
 		}
 		after := before
 		for _, entry := range entries {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-const selectStatusChanges = "SELECT uuid, created_at, actor, `action`, subject, COALESCE(detail, '') AS detail FROM go_cyborg_audit_log" +
+const selectStatusChanges = selectAuditEntries +
 	" WHERE `action` IN ('" + ActionDisable + "', '" + ActionEnable + "', '" + ActionRetire + "')"
 
 // memberDetail matches the detail of an audit entry that disables or enables one member of a set. The attach handle
@@ -43,6 +43,10 @@ type disablement struct {
 }
 
 func (d disablement) isEmpty() bool { return len(d.parts) == 0 }
+
+func (d disablement) coversWholeDevice() bool {
+	return slices.ContainsFunc(d.parts, func(p disabledPart) bool { return p.handle == "" })
+}
 
 // apply returns the state after an audit entry.
 func (d disablement) apply(e AuditEntry) disablement {
@@ -120,8 +124,12 @@ func (t *tx) readDisableReasons(ctx context.Context, f *Fleet) error {
 	if !f.HasExtensions || len(disabled) == 0 {
 		return nil
 	}
+	subjects := make([]string, len(disabled))
+	for i, d := range disabled {
+		subjects[i] = d.UUID
+	}
 	var entries []AuditEntry
-	if err := t.selectAll(ctx, &entries, selectStatusChanges+" ORDER BY id"); err != nil {
+	if err := selectAllIn(ctx, t, &entries, selectStatusChanges+" AND subject IN ? ORDER BY id", subjects); err != nil {
 		return err
 	}
 	byDevice := map[string]disablement{}

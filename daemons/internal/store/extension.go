@@ -12,7 +12,7 @@ import (
 // ExtensionVersion is the version of the extension tables that this release creates. Extension tables belong to this
 // project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
 // adds to an earlier one, so a release also runs on tables of a higher version.
-const ExtensionVersion = machineVersion
+const ExtensionVersion = eventVersion
 
 // A feature requires only the version that added its table, so it stays on between the installation of a release and
 // the upgrade of the database.
@@ -23,6 +23,7 @@ const (
 	hardwareVersion = consentVersion
 	registerVersion = 5
 	machineVersion  = 6
+	eventVersion    = 7
 )
 
 const (
@@ -68,6 +69,7 @@ func extensionTables() []extensionTable {
 		hardwareTable(),
 		registerTable(),
 		machineTable(),
+		eventTable(),
 	}
 }
 
@@ -191,15 +193,17 @@ func (s *Store) createExtensions(ctx context.Context) error {
 	for _, table := range append(extensionTables(), versions) {
 		statements = append(statements, table.createStatements(s.d)...)
 	}
-	statements = append(statements,
-		fmt.Sprintf("INSERT INTO %s (version) VALUES (%d)%s", extensionVersionTable, ExtensionVersion, s.d.onConflict("version")))
 	err := s.write(ctx, opUpgrade, func(t *tx) error {
 		for _, statement := range statements {
 			if _, err := t.exec(ctx, statement); err != nil {
 				return err
 			}
 		}
-		return nil
+		if err := t.indexAuditSubjects(ctx); err != nil {
+			return err
+		}
+		_, err := t.exec(ctx, fmt.Sprintf("INSERT INTO %s (version) VALUES (%d)%s", extensionVersionTable, ExtensionVersion, s.d.onConflict("version")))
+		return err
 	})
 	if isKind(err, Denied) || isKind(err, ReadOnly) {
 		s.log.LogAttrs(ctx, slog.LevelWarn, "cannot create the extension tables; some features stay off",

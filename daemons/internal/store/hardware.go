@@ -110,6 +110,9 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 			return err
 		}
 		next = former.Update(in, inventory.Devices, time.Now().UTC().Truncate(time.Second))
+		if err := t.recordLosses(ctx, host, former.Lost, next.Lost); err != nil {
+			return err
+		}
 		if next.Guests, err = t.findGuests(ctx, in, held, former.Guests); err != nil {
 			return err
 		}
@@ -226,7 +229,7 @@ func (s *Store) AcknowledgeCard(ctx context.Context, host string, card hardware.
 		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil {
 			return err
 		}
-		return t.appendAudit(ctx, e)
+		return t.appendFunctionAudit(ctx, e, host, card)
 	})
 }
 

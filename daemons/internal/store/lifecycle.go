@@ -91,14 +91,19 @@ func (s *Store) ExpireCleanup(ctx context.Context, device string) error {
 // The call is idempotent until the device is bound again. It returns the same errors as [Store.ReleaseCleanup].
 func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, reason string) error {
 	event := nvme.EventFail
+	result := eventRow{Kind: EventCleanupFailed, Detail: makeStorable(reason)}
 	if outcome == cyborg.Available {
 		event = nvme.EventCleaned
+		result = eventRow{Kind: EventCleaned}
 	}
 	err := s.withLockedDrive(ctx, "FinishCleanup", device, attempt, func(t *tx, d lockedDrive) error {
 		if d.State == nvme.State(outcome) && d.Attempt == "" { // a repeated call
 			return nil
 		}
 		if err := t.endAttempt(ctx, d, attempt, event); err != nil {
+			return err
+		}
+		if err := t.recordDeviceEvent(ctx, d.ID, result); err != nil {
 			return err
 		}
 		if event == nvme.EventFail {

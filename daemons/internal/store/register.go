@@ -66,7 +66,10 @@ func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Cen
 		if err := t.saveMismatches(ctx, host, former, outcome); err != nil {
 			return err
 		}
-		return t.saveRegister(ctx, host, outcome.Register)
+		if err := t.saveRegister(ctx, host, outcome.Register); err != nil {
+			return err
+		}
+		return t.recordCensus(ctx, host, register, &outcome)
 	})
 	if err == nil {
 		s.logCensus(ctx, host, former, outcome)

@@ -62,6 +62,9 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 		if err := t.moveRegister(ctx, from, to); err != nil {
 			return err
 		}
+		if err := t.moveHostEvents(ctx, from, to); err != nil {
+			return err
+		}
 		if err := t.moveTenure(ctx, from, to); err != nil {
 			return err
 		}

@@ -61,13 +61,17 @@ func (s *Store) Retire(ctx context.Context, host string, target hardware.Target,
 		if retired, err = t.describeRetirement(ctx, plan, register); err != nil || plan.IsEmpty() {
 			return err
 		}
+		sites, err := t.readSiteMap(ctx, host) // the retirement forgets the cards
+		if err != nil {
+			return err
+		}
 		if err := t.retireDevices(ctx, host, &record, &register, plan); err != nil {
 			return err
 		}
 		if err := t.removeReportProblems(ctx, state, plan.Devices); err != nil {
 			return err
 		}
-		return t.auditRetirement(ctx, host, retired, e)
+		return t.auditRetirement(ctx, sites, retired, e)
 	})
 	return retired, err
 }
@@ -212,11 +216,11 @@ func (t *tx) removeReportProblems(ctx context.Context, state HostState, deleted 
 }
 
 // auditRetirement stores one entry for each deleted device. The first has the ID of e, whose detail is the reason.
-func (t *tx) auditRetirement(ctx context.Context, host string, retired Retired, e AuditEntry) error {
+func (t *tx) auditRetirement(ctx context.Context, sites siteMap, retired Retired, e AuditEntry) error {
 	reason := e.Detail
 	appendEntry := func(subject string, functions []hardware.Address) error {
 		var detail strings.Builder
-		detail.WriteString(host)
+		detail.WriteString(sites.host)
 		for _, a := range functions {
 			if retired.Includes(a) {
 				fmt.Fprintf(&detail, " %s", a)
@@ -227,10 +231,10 @@ func (t *tx) auditRetirement(ctx context.Context, host string, retired Retired, 
 		}
 		e.Subject = subject
 		e.Detail = strings.TrimSuffix(detail.String()+": "+reason, ": ")
-		return t.appendAudit(ctx, e)
+		return t.appendAuditAt(ctx, e, sites.findAll(functions))
 	}
 	if retired.Devices == nil {
-		return appendEntry(host, retired.Functions)
+		return appendEntry(sites.host, retired.Functions)
 	}
 	for i := range retired.Devices {
 		if err := appendEntry(retired.Devices[i].UUID, hardware.ListOwnFunctions(&retired.Devices[i])); err != nil {
