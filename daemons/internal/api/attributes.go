@@ -108,6 +108,7 @@ func (c *call) createAttribute() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
+	c.auditDeployable(a.DeployableID, "attribute create", a.Key+"="+a.Value)
 	view := c.attributeView(a)
 	if a.CreatedAt != nil {
 		// The Python API includes fractional seconds in this response.
@@ -164,5 +165,13 @@ func (c *call) deleteAttribute() (int, any, error) {
 	if !given {
 		return 0, nil, missingArgument("uuid")
 	}
-	return http.StatusNoContent, nil, c.Store.DeleteAttribute(c.request.Context(), id)
+	a, err := c.Store.AttributeByUUID(c.request.Context(), id)
+	if err != nil {
+		return 0, nil, err
+	}
+	if err := c.Store.DeleteAttribute(c.request.Context(), id); err != nil {
+		return 0, nil, err
+	}
+	c.auditDeployable(a.DeployableID, "attribute delete", a.Key+"="+a.Value)
+	return http.StatusNoContent, nil, nil
 }

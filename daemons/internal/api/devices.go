@@ -109,7 +109,7 @@ func (c *call) setDeviceStatus(rule, status string) (int, any, error) {
 	if err := c.checkNoBody(); err != nil {
 		return 0, nil, err
 	}
-	withdrawn, err := c.Store.SetDeviceStatus(c.request.Context(), c.path[0], status)
+	withdrawn, err := c.Store.SetDeviceStatusAs(c.request.Context(), c.describeActor(), c.path[0], status)
 	if err != nil || c.Inventories == nil {
 		return http.StatusNoContent, nil, err
 	}

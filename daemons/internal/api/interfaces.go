@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -18,6 +19,13 @@ type Store interface {
 	Devices
 	Deployables
 	Attributes
+	History
+}
+
+// History records failed binds and operators' changes.
+type History interface {
+	ReportBindFailure(ctx context.Context, log *slog.Logger, attempt string, f store.BindFailure)
+	AuditDeployable(ctx context.Context, deployable int64, e store.AuditEntry) error
 }
 
 // Profiles reads device profiles.
@@ -39,8 +47,8 @@ type Devices interface {
 	DeviceIDs(ctx context.Context, f store.DeviceFilter) ([]int64, error)
 	DevicesByID(ctx context.Context, ids []int64) ([]cyborg.DeviceRow, error)
 	DeviceByUUID(ctx context.Context, id string) (cyborg.DeviceRow, error)
-	// SetDeviceStatus sets a device's status and returns the deployables that the change unpublished.
-	SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error)
+	// SetDeviceStatusAs sets a device's status, audits a change, and returns the deployables that the change unpublished.
+	SetDeviceStatusAs(ctx context.Context, actor, id, status string) (withdrawn []reconcile.Claim, err error)
 }
 
 // Deployables reads deployables.

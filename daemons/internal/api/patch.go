@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -50,32 +51,43 @@ type Fields struct {
 func (p Patch) Bind() bool { return len(p.Operations) > 0 && p.Operations[0].Op == opAdd }
 
 func (c *call) patchRequests() (int, any, error) {
-	if err := c.authorize("cyborg:arq:update"); err != nil {
-		return 0, nil, err
+	denied := c.authorize("cyborg:arq:update")
+	if denied != nil && !c.caller.Service { // a service's body is still read, to report the instance
+		return 0, nil, denied
 	}
 	body, err := c.readJSONBody("patch_list")
-	if err != nil {
-		return 0, nil, err
+	if err = cmp.Or(denied, err); err == nil {
+		err = c.applyPatches(body)
 	}
+	if err != nil {
+		c.reportFailedPatch(body, err)
+	}
+	return http.StatusAccepted, nil, err
+}
+
+func (c *call) applyPatches(body json.RawMessage) error {
 	patches, err := c.parsePatches(body)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
 	if !c.caller.Service {
-		return 0, nil, refuse(http.StatusForbidden, needsService)
+		return refuse(http.StatusForbidden, needsService)
 	}
 	if err := checkIDs(patches); err != nil {
-		return 0, nil, err
+		return err
 	}
 	if patches[0].Bind() {
 		if err := c.releaseEarlierAttempt(patches); err != nil {
-			return 0, nil, err
+			return err
 		}
 	}
 	if err := c.checkPatchedExist(patches); err != nil {
-		return 0, nil, err
+		return err
 	}
-	return http.StatusAccepted, nil, c.Conductor.ApplyPatches(c.request.Context(), patches)
+	if err := c.Conductor.ApplyPatches(c.request.Context(), patches); err != nil {
+		return &conductorError{err}
+	}
+	return nil
 }
 
 // checkPatchedExist checks that the caller can see every ARQ in a request with several patches. Without this check, a
@@ -129,8 +141,7 @@ func (c *call) releaseEarlierAttempt(patches []Patch) error {
 		return refusal
 	}
 	if err := c.Rebinds.CheckRebind(ctx, instance, earlier); err != nil {
-		c.Log.WarnContext(ctx, "bind refused: the instance already has ARQs", "instance", instance, "reason", err)
-		return refusal
+		return fmt.Errorf("%w They are kept: %s", refusal, err.Error()) // the response has only the refusal
 	}
 	patched, err := c.findVisibleRequests(listUUIDs(patches))
 	if err != nil {

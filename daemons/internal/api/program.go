@@ -51,12 +51,17 @@ func (c *call) programDeployable() (int, any, error) {
 }
 
 func (c *call) program(d store.Deployable, image string) (int, any, error) {
+	const action = "deployable program"
 	if c.Programmer == nil {
 		return 0, nil, refuse(http.StatusNotImplemented, "This service cannot program devices.")
 	}
 	if err := c.Programmer.Program(c.request.Context(), d, image); err != nil {
+		if f := asFault(err); f.status >= http.StatusInternalServerError { // the card may have changed
+			c.auditDeployable(d.ID, action, "image "+image+": failed: "+f.text)
+		}
 		return 0, nil, err
 	}
+	c.auditDeployable(d.ID, action, "image "+image)
 	d, err := c.Store.DeployableByUUID(c.request.Context(), d.UUID)
 	if err != nil {
 		return 0, nil, err

@@ -1,6 +1,7 @@
 package conductor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,21 +16,12 @@ import (
 // bindRequest moves an ARQ to Bound. An ARQ that needs programming moves to BindStarted instead, and is programmed
 // after the RPC reply. A failed bind is recorded before its error is returned.
 func (m *Manager) bindRequest(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
-	if _, err := current.Group.Class(); err != nil {
-		return arq.Request{}, err // Python Cyborg also checks the class before it changes the row
-	}
-	program, refused := current.Group.Program()
-	b.UUID, b.Program, b.Refused, b.Uncleaned = current.UUID, program, refused != nil, !m.cfg.Agents.SupportsCleaning()
-	begun, err := m.beginBind(ctx, b)
-	if _, ok := errors.AsType[*arq.UncleanedError](err); ok {
-		err = fmt.Errorf("%w: %s", err, agentCap)
-	}
-	switch {
-	case err != nil:
+	begun, err := m.startBind(ctx, current, b)
+	if err != nil {
+		m.reportRefusedBind(ctx, b, err)
 		return begun, err
-	case refused != nil:
-		return begun, refused
-	case begun.State != arq.BindStarted:
+	}
+	if begun.State != arq.BindStarted {
 		return begun, nil
 	}
 	m.cfg.Leases.Hold(store.Attempt(begun))
@@ -39,6 +31,23 @@ func (m *Manager) bindRequest(ctx context.Context, current arq.Request, b arq.Bi
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.StepTimeout)
 	defer cancel()
 	return m.runOperation(ctx, begun)
+}
+
+// startBind does the part of a bind that precedes its host operation.
+func (m *Manager) startBind(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
+	if _, err := current.Group.Class(); err != nil {
+		return arq.Request{}, err // Python Cyborg also checks the class before it changes the row
+	}
+	program, refused := current.Group.Program()
+	b.UUID = current.UUID
+	b.Program = program
+	b.Refused = refused != nil
+	b.Uncleaned = !m.cfg.Agents.SupportsCleaning()
+	begun, err := m.beginBind(ctx, b)
+	if _, ok := errors.AsType[*arq.UncleanedError](err); ok {
+		err = fmt.Errorf("%w: %s", err, agentCap)
+	}
+	return begun, cmp.Or(err, refused)
 }
 
 // reclaimTimeout limits how long a bind looks for a handle among those of abandoned ARQs.

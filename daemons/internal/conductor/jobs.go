@@ -33,12 +33,9 @@ func (m *Manager) programEach(ctx context.Context, requests []arq.Request) {
 			start := time.Now()
 			m.programming <- struct{}{}
 			defer func() { <-m.programming }()
-			finished, err := m.runOperation(ctx, r)
+			finished, _ := m.runOperation(ctx, r) // it reports its failure
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return // shutting down; a sweep will fail the bind
-			}
-			if err != nil {
-				m.log.Error("bind job failed", "arq", r.UUID, "error", err)
 			}
 			m.observeTransition(finished.State, start)
 		})

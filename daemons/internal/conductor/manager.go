@@ -20,6 +20,7 @@ import (
 
 // Requests is the part of the store that implements the life cycle of ARQs. Every method is one transaction.
 type Requests interface {
+	BindFailures
 	// CreateARQs stores new requests, all or none.
 	CreateARQs(ctx context.Context, requests []arq.New) ([]arq.Request, error)
 	// Requests returns the requests that match a filter, in id order.

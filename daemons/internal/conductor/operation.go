@@ -1,6 +1,7 @@
 package conductor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,8 +127,10 @@ func (m *Manager) finishBind(ctx context.Context, r arq.Request, bitstream strin
 	if err != nil {
 		m.resolveOperation(ctx, r, bitstream, stepErr)
 	}
+	if cause := cmp.Or(stepErr, err); cause != nil {
+		m.reportFailedOperation(ctx, r, cause)
+	}
 	if stepErr != nil {
-		m.log.Error("bind failed", "arq", r.UUID, "host", r.Hostname, "error", stepErr)
 		return finished, errors.Join(stepErr, err)
 	}
 	return finished, err

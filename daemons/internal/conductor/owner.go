@@ -28,7 +28,7 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 			continue
 		}
 		f := a.ValidFields[patch.UUID]
-		b := arq.Bind{Hostname: deref(f.Hostname), DeviceRPUUID: deref(f.DeviceRPUUID), InstanceUUID: deref(f.InstanceUUID)}
+		b := newBind(patch.UUID, f)
 		if _, asked := projects[b.InstanceUUID]; !asked && m.cfg.Instances != nil && b.InstanceUUID != "" {
 			projects[b.InstanceUUID] = m.cfg.Instances.Project(ctx, strings.ToLower(b.InstanceUUID))
 		}
@@ -46,6 +46,11 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 		binds[patch.UUID] = b
 	}
 	return binds, nil
+}
+
+// newBind returns a bind without its owner.
+func newBind(id string, f cyborgrpc.ARQFields) arq.Bind {
+	return arq.Bind{UUID: id, Hostname: deref(f.Hostname), DeviceRPUUID: deref(f.DeviceRPUUID), InstanceUUID: deref(f.InstanceUUID)}
 }
 
 // namesProject reports whether the caller set project_id explicitly. The validated fields cannot answer this, because

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -98,10 +99,12 @@ func visibleProject(ctx context.Context) *string {
 // notified.
 func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
 	if err := m.checkPatchedExist(ctx, a.Patches); err != nil {
+		m.reportRefusedCall(ctx, a, err)
 		return err
 	}
 	binds, err := m.resolveBinds(ctx, a)
 	if err != nil {
+		m.reportRefusedCall(ctx, a, err)
 		return err
 	}
 	var bound []arq.Request
@@ -134,10 +137,13 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 		return errClosing // another conductor's sweep fails the started binds
 	}
 	events, err := nova.Events(bound)
-	if err != nil {
-		return err
+	if err == nil {
+		err = m.cfg.Notifier.Notify(ctx, events)
 	}
-	return m.cfg.Notifier.Notify(ctx, events)
+	if err != nil { // the ARQs are bound, but the error fails Nova's request
+		m.reportRefusedCall(ctx, a, fmt.Errorf("cannot notify Nova of the bind: %w", err))
+	}
+	return err
 }
 
 // checkPatchedExist checks that the caller can see every ARQ in a call with several patches. If the check fails, no
@@ -157,6 +163,9 @@ func (m *Manager) checkPatchedExist(ctx context.Context, patches cyborgrpc.ARQPa
 func (m *Manager) applyPatch(ctx context.Context, p cyborgrpc.ARQPatch, b arq.Bind) (arq.Request, error) {
 	current, err := m.readRequest(ctx, p.UUID)
 	if err != nil {
+		if p.Binds() {
+			m.reportRefusedBind(ctx, b, err)
+		}
 		return arq.Request{}, err
 	}
 	if !p.Binds() {

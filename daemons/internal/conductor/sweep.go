@@ -51,7 +51,7 @@ func (m *Manager) FailAbandonedBinds(ctx context.Context) error {
 		case err != nil:
 			failed = errors.Join(failed, fmt.Errorf("end abandoned bind of %s: %w", r.UUID, err))
 		default:
-			m.log.Warn("marked an abandoned bind as failed", "arq", r.UUID, "host", r.Hostname)
+			m.reportFailedOperation(ctx, r, errAbandoned)
 		}
 		m.pending.add([]arq.Request{r}) // also after an error: the commit may have succeeded
 	}
