@@ -2,10 +2,8 @@ package manage
 
 import (
 	"context"
+	"fmt"
 	"os"
-	"os/user"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,13 +14,57 @@ import (
 
 func (t Tool) auditLogCommand() cli.Command {
 	return cli.Command{
-		Use: "audit-log", Short: "List the overrides and repairs made by operators", Example: Program + " audit-log --json",
-		Flags: cli.OutputFlags(), Run: t.withStore((*session).listAuditLog),
+		Use: "audit-log", Short: "List the changes that operators have made, also through the REST API",
+		Example: Program + " audit-log --host compute-1 --since 7d",
+		Flags: append(cli.OutputFlags(),
+			cli.StringFlag("host", "select the changes to this host and its current or former devices"),
+			cli.StringFlag("since WHEN", "select the changes since "+sinceFormats)),
+		Run: t.withStore((*session).listAuditLog),
 	}
 }
 
+const sinceFormats = "an age such as 12h or 7d, a UTC date such as 2026-01-31, or a time such as 2026-01-31T08:00:00Z"
+
+// parseSince returns the zero time without --since.
+func (s *session) parseSince() (time.Time, error) {
+	text := s.String("since")
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
+		if since, err := time.Parse(layout, text); err == nil {
+			return since, nil
+		}
+	}
+	age, err := s.parseDurationFlag("since")
+	if err != nil {
+		return time.Time{}, cli.Usagef("--since needs %s, not %q", sinceFormats, text)
+	}
+	return time.Now().Add(-age), nil
+}
+
+// requireAuditedHost refuses a host that is neither stored nor in the audit log, so that a misspelling does not look like an
+// unchanged host.
+func (s *session) requireAuditedHost(ctx context.Context, host string) error {
+	if stored, err := s.store.Fleet(ctx, store.FleetQuery{Host: host}); err != nil || len(stored.Hosts) > 0 {
+		return err
+	}
+	if entries, err := s.store.SearchAuditLog(ctx, store.AuditFilter{Host: host}); err != nil || len(entries) > 0 {
+		return err
+	}
+	return fmt.Errorf("unknown host %q; see %s host list", host, Program)
+}
+
 func (s *session) listAuditLog(ctx context.Context) error {
-	entries, err := s.store.AuditLog(ctx)
+	since, err := s.parseSince()
+	if err != nil {
+		return err
+	}
+	host := s.String("host")
+	entries, err := s.store.SearchAuditLog(ctx, store.AuditFilter{Host: host, Since: since})
+	if err == nil && len(entries) == 0 && host != "" {
+		err = s.requireAuditedHost(ctx, host)
+	}
 	if err != nil {
 		return err
 	}
@@ -33,7 +75,7 @@ func (s *session) listAuditLog(ctx context.Context) error {
 
 // newAuditEntry returns an audit entry for an action of the current user.
 func (s *session) newAuditEntry(action, subject, detail string) store.AuditEntry {
-	actor, sudoUser := s.currentUser()
+	actor, sudoUser := s.CurrentUser()
 	if host, err := os.Hostname(); err == nil {
 		actor += "@" + host
 	}
@@ -41,18 +83,4 @@ func (s *session) newAuditEntry(action, subject, detail string) store.AuditEntry
 		actor += " (sudo by " + sudoUser + ")"
 	}
 	return store.AuditEntry{ID: uuid.NewString(), Actor: actor, Action: action, Subject: subject, Detail: detail}
-}
-
-// currentUser returns the user that runs the command and, under sudo, the user that called sudo.
-func (s *session) currentUser() (name, sudoUser string) {
-	name = strconv.Itoa(os.Getuid())
-	if u, err := user.Current(); err == nil {
-		name = u.Username
-	}
-	for _, variable := range s.Source.Environ {
-		if value, ok := strings.CutPrefix(variable, "SUDO_USER="); ok {
-			sudoUser = value
-		}
-	}
-	return name, sudoUser
 }

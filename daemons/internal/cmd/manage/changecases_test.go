@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -96,6 +97,12 @@ func listDeviceCases() []changeCase {
 			c.Must(c.Client.DisableDevice(c.Context(), device))
 			c.report(1)
 			return device
+		}},
+		{command: "history purge", prepare: func(c cloud) string {
+			c.report(2)
+			c.report(1)
+			c.Pass(time.Second)
+			return "--older-than 0s"
 		}},
 		{command: "device enable", prepare: func(c cloud) string {
 			c.report(1)

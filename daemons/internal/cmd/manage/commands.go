@@ -62,6 +62,9 @@ func (t Tool) RootCommand() cli.Command {
 			t.deviceRetireCommand(),
 			t.deviceReplaceCommand(),
 		}},
+		{Use: "history", Short: "Expire the history that device show prints", Commands: []cli.Command{
+			t.historyPurgeCommand(),
+		}},
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostListCommand(),
 			t.hostShowCommand(),
