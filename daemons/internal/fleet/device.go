@@ -172,7 +172,7 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	case code == reconcile.CauseOperationUnknown:
 		return newReason(CodeOperationUnknown, "the agent has stopped confirming the erase", b.findOwnSite().adviseOnIdleCleanup())
 	case b.Erase.Waiting != "":
-		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(b.Erase.Waiting))
+		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(waitCause(b.Erase.Waiting)))
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}
 }

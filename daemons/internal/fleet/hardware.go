@@ -28,17 +28,7 @@ const (
 func Healths() []Health { return []Health{HealthLost, HealthFaulty, HealthDegraded} }
 
 // Health returns what a problem with this code says about its card, or "".
-func (c Code) Health() Health {
-	switch c {
-	case CodeLost:
-		return HealthLost
-	case Code(reconcile.ReasonFaulty), Code(hardware.NoVFIODriver), Code(hardware.NoVGPUType), Code(hardware.NoIOMMU):
-		return HealthFaulty
-	case Code(hardware.LinkDegraded), CodePCIErrors:
-		return HealthDegraded
-	}
-	return ""
-}
+func (c Code) Health() Health { return c.Kind().Health }
 
 // LostCard is a card that has left the PCI bus.
 type LostCard struct {

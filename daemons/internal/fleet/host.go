@@ -82,6 +82,7 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 	h.AgentResponds = agentErr == nil || isOlderAgent(agentErr)
 	s.addDrives(h, drives)
 	s.addMismatches(h)
+	s.diagnose(&h.Host, s.OnlyHost())
 	return h, nil
 }
 

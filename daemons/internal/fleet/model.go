@@ -155,10 +155,3 @@ type Erase struct {
 	// Drive has the progress. It is nil until the agent has been asked, and for devices other than NVMe drives.
 	Drive *cyborgrpc.DriveStatus `json:"drive,omitempty"`
 }
-
-// Problem is a condition that needs an operator.
-type Problem struct {
-	Host    string `json:"host"`
-	Address string `json:"address,omitempty"` // empty for a problem of the whole host
-	Reason
-}

@@ -16,6 +16,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
+// overdueAfter is the time after which a cleanup should have ended.
+const overdueAfter = time.Hour
+
 // Reader runs the queries. Only Store is required. A Reader is safe for concurrent use.
 type Reader struct {
 	Store     *store.Store
@@ -120,15 +123,17 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 	}
 	s.addHardwareProblems(&host, h)
 	s.addMachineProblems(&host, h.Tenure)
+	s.addSharedHandles(&host, h)
+	s.diagnose(&host, h)
 	return host
 }
 
 func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 	for _, reason := range d.Reasons {
-		if reason.Code.isProblem() {
+		if reason.Code.Kind().isDeviceReason {
 			h.addProblem(d.Address, reason)
 		}
-		if reason.Code == CodeErasePending && s.now.Sub(d.Erase.Since) > time.Hour && !h.isQueued(d) {
+		if reason.Code == CodeErasePending && s.now.Sub(d.Erase.Since) > overdueAfter && !h.isQueued(d) {
 			ways := s.findSite(stored, d.Address).adviseOnIdleCleanup()
 			h.addProblem(d.Address, newReason(CodeEraseOverdue, "the erase has been pending for over an hour", ways))
 		}
@@ -144,7 +149,7 @@ func (h *Host) isQueued(d *Device) bool {
 
 func (h *Host) addProblem(address string, reason Reason) {
 	if !h.HasProblem(address, reason) {
-		h.Problems = append(h.Problems, Problem{h.Name, address, reason})
+		h.Problems = append(h.Problems, Problem{Host: h.Name, Address: address, Reason: reason})
 	}
 }
 

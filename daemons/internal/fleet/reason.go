@@ -46,31 +46,19 @@ const (
 	CodeLeaked           Code = "handle_leaked"
 )
 
-// The problems of hosts and cards. docs/operator/reference/findings.md is generated from the comments.
+// The problems of hosts and cards. [ListKinds] gives their meanings.
 const (
-	// CodeReportFailed means that the conductor could not process the last report.
-	CodeReportFailed Code = "report_failed"
-	// CodeReportOverdue means that no report was recorded for five periods, but the host is not marked stale.
-	CodeReportOverdue Code = "report_overdue"
-	// CodeMachineRefused means that a second machine reports under the host's name, and changes nothing. The problem ends five
-	// periods after its last attempt, or with `host hand-over`.
+	CodeReportFailed   Code = "report_failed"
+	CodeReportOverdue  Code = "report_overdue"
 	CodeMachineRefused Code = "machine_refused"
-	// CodeNameDisputed means that two machines have acted under the host's name. All its devices are withheld until `host hand-over`.
-	CodeNameDisputed Code = "name_disputed"
-	// CodeMoreProblems means that the report had more problems than are stored; `host plan` lists most of them.
-	CodeMoreProblems Code = "more_problems"
-	// CodeEraseOverdue means that an erase has been pending for over an hour.
-	CodeEraseOverdue Code = "erase_overdue"
-	// CodeDrive means that the agent refuses a drive, or its erase waits or has stalled (`host show` only).
-	CodeDrive Code = "drive"
-	// CodeMismatch means that Placement and the database count different free units (`host show` only).
-	CodeMismatch Code = "placement_mismatch"
-	// CodeLost means that the card of a stored device is absent or does not answer. Changing a rule or the number of VFs is
-	// no loss. The problem ends when the card returns, or with `device retire`.
-	CodeLost Code = "card_lost"
-	// CodePCIErrors means that the uncorrectable AER errors of a card, or of a port above it, have grown since its first report. The card
-	// stays schedulable. The problem ends with `device acknowledge`, a boot or a hot-plug.
-	CodePCIErrors Code = "pci_errors"
+	CodeNameDisputed   Code = "name_disputed"
+	CodeMoreProblems   Code = "more_problems"
+	CodeEraseOverdue   Code = "erase_overdue"
+	CodeDrive          Code = "drive"
+	CodeMismatch       Code = "placement_mismatch"
+	CodeLost           Code = "card_lost"
+	CodePCIErrors      Code = "pci_errors"
+	CodeShared         Code = "handle_shared"
 )
 
 // The causes of providers that a profile cannot use.
@@ -78,15 +66,6 @@ const (
 	CodeInUse    Code = "in_use"
 	CodeTooSmall Code = "too_small"
 )
-
-// isProblem reports whether a device's reason needs an operator. A stale host is one problem, not one per device.
-func (c Code) isProblem() bool {
-	switch c {
-	case CodeEraseWaiting, CodeEraseFailed, CodeOperationUnknown, CodeWithdrawn, CodeWithheld, CodeLeaked, CodeGuest:
-		return true
-	}
-	return false
-}
 
 // guestReason describes a function that a guest has without an ARQ.
 func guestReason(b *reconcile.Blocker, isUncertain bool) Reason {

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -49,50 +48,44 @@ func (s site) adviseOnIdleCleanup() remedy.Ways {
 	return adviseStartingAgent("which resumes the erase")
 }
 
-var waitingInstance = regexp.MustCompile(`waiting for instance ([0-9a-fA-F-]{36}):`)
-
-// adviseOnWait returns the remedy for a delayed cleanup. Conductors and agents of all releases store the cause as text.
-func (s site) adviseOnWait(cause string) remedy.Ways {
+// adviseOnWait returns the remedy for a delayed cleanup.
+func (s site) adviseOnWait(cause waitCause) remedy.Ways {
 	if ways := s.adviseOnObstacle(); ways != nil {
 		return ways
 	}
-	waitsFor := func(reasons ...erasepolicy.Reason) bool {
-		return slices.ContainsFunc(reasons, func(r erasepolicy.Reason) bool { return strings.Contains(cause, string(r)) })
-	}
 	switch {
-	case waitsFor(erasepolicy.WaitForInspection):
+	case cause.isAnyOf(erasepolicy.WaitForInspection):
 		return describeDamage(s.name, s.address).Ways
-	case waitsFor(erasepolicy.WaitForNova, erasepolicy.WaitForPlacement):
+	case cause.isAnyOf(erasepolicy.WaitForNova, erasepolicy.WaitForPlacement):
 		return remedy.Only(remedy.Do(remedy.RestoreService, "make that service reachable for the conductors"))
-	case waitsFor(erasepolicy.WaitForDefinition):
+	case cause.isAnyOf(erasepolicy.WaitForDefinition):
 		remove := remedy.Do(remedy.RemoveGuest, "save that guest's data and undefine it, or hard-reboot it if its ARQs name other devices")
 		return remedy.Ways{remedy.NewWay(remedy.Always, remove).WithWarning("the device is then erased")}
-	case strings.Contains(cause, "give up the data"):
+	case cause.allowsDiscarding():
 		return s.adviseOnKeptData(cause)
 	}
 	return remedy.Only(remedy.Do(remedy.RemoveCause, "remove that cause; the erase then starts automatically"))
 }
 
 // adviseOnKeptData returns the remedy for a device whose last server may still need it.
-func (s site) adviseOnKeptData(cause string) (ways remedy.Ways) {
+func (s site) adviseOnKeptData(cause waitCause) (ways remedy.Ways) {
 	discard := remedy.NewWay(remedy.DataIsExpendable, s.actOnDevice("clean", "--discard-data", "--reason", "data-given-up"))
-	match := waitingInstance.FindStringSubmatch(cause)
-	if match == nil {
+	server := cause.findInstance()
+	if server == "" {
 		return remedy.Ways{discard.WithWarning("this erases the device")}
 	}
-	server := match[1]
-	if strings.Contains(cause, string(erasepolicy.WaitForTask)) {
+	if cause.isAnyOf(erasepolicy.WaitForTask) {
 		ways = remedy.Only(remedy.Do(remedy.AwaitNova, "wait until Nova has finished its operation on the server"))
 	}
-	if strings.Contains(cause, string(erasepolicy.WaitForDeletion)) {
+	if cause.isAnyOf(erasepolicy.WaitForDeletion) {
 		retirement := s.adviseRetirement(removeDevice())
 		retirement.If = remedy.DeviceIsUnwanted
 		ways = append(ways, retirement)
 	}
-	if strings.Contains(cause, "arq restore") {
+	if cause.allowsRestoring() {
 		ways = append(ways, remedy.NewWay(remedy.ServerIsOnHost, remedy.Manage("arq", "restore", server)))
 	}
-	if strings.Contains(cause, string(erasepolicy.WaitForDriveAllocation)) || strings.Contains(cause, string(erasepolicy.WaitForAllocations)) {
+	if cause.isAnyOf(erasepolicy.WaitForDriveAllocation, erasepolicy.WaitForAllocations) {
 		release := remedy.NewWay(remedy.ServerIsGone, remedy.Run("openstack", "resource", "provider", "allocation", "delete", server))
 		ways = append(ways, release.WithWarning("the device is then erased"))
 	}
@@ -124,7 +117,7 @@ func (s site) adviseOnDrive(drive cyborgrpc.DriveStatus, wait string) remedy.Way
 	case hasFailed:
 		return s.adviseOnFailedCleanup()
 	case wait != "":
-		return s.adviseOnWait(wait)
+		return s.adviseOnWait(waitCause(wait))
 	}
 	return remedy.Only(remedy.Do(remedy.RemoveCause, "remove that cause; the agent checks the drive again by itself"))
 }

@@ -22,7 +22,7 @@ func (s *snapshot) describeReport(h *store.Host) []Problem {
 	for _, p := range report.Problems {
 		address := AddressOf(p.Device)
 		ways := s.findSite(h, address).adviseOnReported(p)
-		problems = append(problems, Problem{host, address, newReason(Code(p.Reason), describeReported(p), ways)})
+		problems = append(problems, Problem{Host: host, Address: address, Reason: newReason(Code(p.Reason), describeReported(p), ways)})
 	}
 	if report.Omitted > 0 {
 		detail := fmt.Sprintf("further problems of the last report: %d", report.Omitted)

@@ -1,0 +1,178 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// diagnosis relates the problems of one host to its devices and servers, and to each other.
+type diagnosis struct {
+	*snapshot
+	host   *Host
+	stored *store.Host
+	// devicesAt lists each device under its own address, and under those of its functions and their cards.
+	devicesAt map[string][]*Device
+}
+
+// diagnose completes the problems of a host. It can be repeated after more have been added.
+func (s *snapshot) diagnose(h *Host, stored *store.Host) {
+	if len(h.Problems) == 0 {
+		return
+	}
+	g := diagnosis{snapshot: s, host: h, stored: stored, devicesAt: map[string][]*Device{}}
+	for i := range h.Devices {
+		g.indexDevice(&h.Devices[i])
+	}
+	for i := range h.Problems {
+		g.completeProblem(&h.Problems[i])
+	}
+	linkCauses(h.Problems)
+}
+
+func (g diagnosis) indexDevice(d *Device) {
+	addresses := []string{d.Address, g.findCard(d.Address)}
+	for _, info := range d.handles {
+		function := AddressOf(info)
+		addresses = append(addresses, function, g.findCard(function))
+	}
+	for _, address := range addresses {
+		if address != "" && !slices.Contains(g.devicesAt[address], d) {
+			g.devicesAt[address] = append(g.devicesAt[address], d)
+		}
+	}
+}
+
+// findCard returns the card of a virtual function, and any other address unchanged.
+func (g diagnosis) findCard(address string) string {
+	function, isPCI := parseFunction(address)
+	if !isPCI {
+		return address
+	}
+	if card, isVirtual := g.stored.Topology.Parent(pci.Address(function)); isVirtual {
+		return card.String()
+	}
+	return site{host: g.stored}.findCard(function).String() // the topology lacks a card that has left
+}
+
+func (g diagnosis) completeProblem(p *Problem) {
+	kind := p.Code.Kind()
+	devices := g.listDevices(p)
+	p.Card = g.findCard(p.Address)
+	p.Devices = nil
+	for _, d := range devices {
+		p.Devices = append(p.Devices, d.UUID)
+		p.DeviceType = cmp.Or(p.DeviceType, d.Type)
+	}
+	p.Servers = g.listAffectedServers(p, devices)
+	p.Since = g.findStart(p)
+	p.Severity = kind.Severity
+	if g.isExpected(p, devices) {
+		p.Severity = SeverityInfo
+	}
+	p.IsSettling = kind.IsOftenBrief && g.isRecent(p.Since)
+}
+
+func (g diagnosis) listDevices(p *Problem) []*Device {
+	devices := slices.Clone(g.devicesAt[p.Address])
+	if p.Code.Kind().isDeviceReason {
+		return slices.DeleteFunc(devices, func(d *Device) bool { return !slices.ContainsFunc(d.Reasons, p.IsSameReason) })
+	}
+	for _, burst := range g.stored.Hardware.Errors {
+		if burst.Address.String() != p.Address {
+			continue
+		}
+		for _, card := range burst.Cards { // those that share the port
+			devices = appendDistinct(devices, g.devicesAt[card.String()]...)
+		}
+	}
+	return devices
+}
+
+func appendDistinct[T comparable](list []T, items ...T) []T {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}
+
+func (g diagnosis) listAffectedServers(p *Problem, devices []*Device) (servers []AffectedServer) {
+	isIdentityLost := p.Code == CodeNameDisputed || p.Code == Code(reconcile.CauseAddressChanged)
+	if p.Address == "" && isIdentityLost {
+		for i := range g.host.Devices {
+			devices = append(devices, &g.host.Devices[i])
+		}
+	}
+	for _, d := range devices {
+		for _, holder := range d.Holders {
+			servers = appendDistinct(servers, AffectedServer{holder.Instance, holder.Project})
+		}
+		if d.Erase != nil {
+			servers = appendDistinct(servers, AffectedServer{Instance: waitCause(d.Erase.Waiting).findInstance()})
+		}
+		for _, guest := range g.stored.Hardware.Guests {
+			if slices.ContainsFunc(guest.Functions, d.hasFunction) {
+				servers = appendDistinct(servers, AffectedServer{Instance: guest.Instance})
+			}
+		}
+	}
+	return slices.DeleteFunc(servers, func(s AffectedServer) bool { return s.Instance == "" })
+}
+
+// findStart returns the time at which a problem began, or zero.
+func (g diagnosis) findStart(p *Problem) time.Time {
+	switch p.Code {
+	case CodeStale, CodeReportOverdue:
+		return g.host.ReportedAt
+	case CodeLost:
+		for _, card := range g.host.Lost {
+			if card.Address == p.Address {
+				return card.Since
+			}
+		}
+	case CodeEraseFailed, CodeEraseWaiting, CodeEraseOverdue:
+		if len(p.Devices) > 0 {
+			return g.ChangedAt[p.Devices[0]]
+		}
+	}
+	return time.Time{}
+}
+
+func (g diagnosis) isRecent(since time.Time) bool {
+	return g.now.Sub(since) < SettlingTime
+}
+
+// isExpected reports whether a problem follows from a drain, from ordinary use or from work in progress.
+func (g diagnosis) isExpected(p *Problem, devices []*Device) bool {
+	isSilent := g.host.Stale || g.host.Overdue
+	followsFromSilence := p.Code == CodeStale || p.Code == CodeReportOverdue || slices.Contains(agentWork, p.Code)
+	switch {
+	case g.host.Drained && isSilent && followsFromSilence:
+		return true
+	case p.Code == CodeEraseWaiting:
+		return slices.ContainsFunc(devices, g.isUsedByGuest)
+	case p.Code == Code(reconcile.CauseAddressChanged):
+		return g.awaitsFirstCleanup(p, devices)
+	}
+	return false
+}
+
+// isUsedByGuest relies on the conductor, which renews the time of a card's cleanup for as long as the agent sees the guest.
+func (g diagnosis) isUsedByGuest(d *Device) bool {
+	return d.Erase != nil && waitCause(d.Erase.Waiting).isUseByGuest() && g.now.Sub(d.Erase.Since) <= overdueAfter
+}
+
+// awaitsFirstCleanup is true for a replacement card that no server holds. If its cleanup fails or waits, that is the problem.
+func (g diagnosis) awaitsFirstCleanup(p *Problem, devices []*Device) bool {
+	isHeld := slices.ContainsFunc(devices, func(d *Device) bool { return len(d.Holders) > 0 })
+	return !isHeld && slices.ContainsFunc(g.stored.Hardware.Mismatches, func(m hardware.Mismatch) bool {
+		return m.Kind == hardware.Uncleaned && m.Address.String() == p.Address && m.Detail == p.Detail
+	})
+}

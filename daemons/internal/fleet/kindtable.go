@@ -1,0 +1,296 @@
+package fleet
+
+import "slices"
+
+var (
+	// stoppedWork lists the problems that follow if no cleanup or report can reach a device.
+	stoppedWork = []Code{"erase_failed", "erase_waiting", "erase_overdue", "operation_unknown", "withdrawn", "drive", "placement_mismatch"}
+	// agentWork lists the problems that cannot end while the agent is silent.
+	agentWork = []Code{"erase_waiting", "erase_overdue", "operation_unknown", "withdrawn", "report_failed", "placement_unreachable"}
+)
+
+// kinds is the table of all problems. Among problems of one severity, a cause must precede those that it explains.
+// After a change, run make sample for the reference page and the alert rules.
+var kinds = []Kind{
+	// The problems of a whole host.
+	{
+		Code: "name_disputed", Severity: SeverityCritical,
+		Meaning:  "two machines have acted under the host's name, so all its devices are withheld",
+		Remedy:   "stop the wrong machine's agent, and run `host hand-over`",
+		Explains: slices.Concat(stoppedWork, []Code{"address_changed"}),
+	},
+	{
+		Code: "report_overdue", Severity: SeverityCritical, Alert: "CyborgHostsLate",
+		Meaning:  "no report was recorded for five periods, but the host is not marked stale",
+		Remedy:   "check the conductors, the message bus and the agent",
+		Explains: agentWork,
+	},
+	{
+		Code: "stale", Severity: SeverityWarning, Alert: "CyborgHostStale",
+		Meaning:  "the agent has stopped reporting",
+		Remedy:   "start the agent, or run `host forget`",
+		Explains: agentWork,
+	},
+	{
+		Code: "machine_refused", Severity: SeverityWarning,
+		Meaning: "a second machine reports under the host's name, and changes nothing",
+		Remedy:  "stop its agent and wait five periods, or run `host hand-over`",
+	},
+	{
+		Code: "report_failed", Severity: SeverityWarning,
+		Meaning:  "the conductor could not process the last report",
+		Remedy:   "remove the cause that the conductor's log names",
+		Explains: []Code{"placement_unreachable", "withdrawn", "placement_mismatch"},
+	},
+
+	// The problems of hardware.
+	{
+		Code: "card_lost", Severity: SeverityCritical, Alert: "CyborgCardLost", Health: HealthLost,
+		Meaning: "the card of a stored device is absent or does not answer. Changing a rule or the number of VFs is no loss",
+		Remedy:  "reseat the card, or run `device replace` or `device retire`",
+		Explains: slices.Concat(stoppedWork, []Code{
+			"address_changed", "device_faulty", "missing_but_held", "missing_but_disabled", "missing_but_allocated",
+			"set_incomplete", "set_waiting", "card_change_while_held", "type_change_while_held", "link_degraded", "pci_errors",
+		}),
+	},
+	{
+		Code: "address_changed", Severity: SeverityCritical, isOfOneCard: true,
+		Meaning: "another device may be at a stored address, or a replacement is not cleaned. The API refuses to start its holder, unless " +
+			"only the selecting rule differs",
+		Remedy: "run `device identify`, `device replace` or `device mark-clean`, or correct the rule",
+		Explains: slices.Concat(stoppedWork, []Code{
+			"missing_but_held", "missing_but_disabled", "set_incomplete", "set_waiting", "card_change_while_held",
+			"type_change_while_held", "name_taken", "function_taken",
+		}),
+	},
+	{
+		Code: "device_faulty", Severity: SeverityCritical, Alert: "CyborgCardFaulty", Health: HealthFaulty,
+		Meaning:  "the agent cannot read or describe the device, which is kept and fully reserved",
+		Remedy:   "reset or reseat the device, or run `device replace`",
+		Explains: slices.Concat(stoppedWork, []Code{"set_incomplete", "set_waiting"}),
+	},
+	{
+		Code: "no_iommu", Severity: SeverityCritical, Alert: "CyborgCardFaulty", Health: HealthFaulty,
+		Meaning: "the IOMMU is off, or VFIO runs the function in no-IOMMU mode",
+		Remedy:  "enable the IOMMU",
+	},
+	{
+		Code: "no_vfio_driver", Severity: SeverityCritical, Alert: "CyborgCardFaulty", Health: HealthFaulty,
+		Meaning: "the function has `managed: false`, but no VFIO driver",
+		Remedy:  "bind the driver, or change the rule",
+	},
+	{
+		Code: "no_vgpu_type", Severity: SeverityCritical, Alert: "CyborgCardFaulty", Health: HealthFaulty,
+		Meaning: "a server's virtual function has lost its vGPU type",
+		Remedy:  "write the type to `nvidia/current_vgpu_type`",
+	},
+	{
+		Code: "missing_but_held", Severity: SeverityCritical,
+		Meaning:  "a held device, deployable or handle is not reported; it is retained",
+		Remedy:   "put the device or its rule back, or run `device replace` or `device retire`",
+		Explains: slices.Concat(stoppedWork, []Code{"no_resource_class"}),
+	},
+	{
+		Code: "set_incomplete", Severity: SeverityWarning,
+		Meaning:  "a set lacks a member, or has too many. A stored set is kept and fully reserved",
+		Remedy:   "complete the set, or make its rule fit the members",
+		Explains: slices.Concat(stoppedWork, []Code{"set_waiting"}),
+	},
+	{
+		Code: "link_degraded", Severity: SeverityWarning, Alert: "CyborgCardDegraded", Health: HealthDegraded, isOfOneCard: true,
+		Meaning: "a link between card and root complex is narrower than both ends allow; its speed is ignored. The card stays schedulable",
+		Remedy:  "reseat the card, or run `device acknowledge`, which lasts until the width changes",
+	},
+	{
+		Code: "pci_errors", Severity: SeverityWarning, Alert: "CyborgCardDegraded", Health: HealthDegraded, isOfOneCard: true,
+		Meaning: "the uncorrectable AER errors of a card, or of a port above it, have grown since its first report. The card stays " +
+			"schedulable",
+		Remedy: "repair the source, or run `device acknowledge`; a boot or a hot-plug also ends the problem",
+	},
+	{
+		Code: "missing_but_disabled", Severity: SeverityInfo,
+		Meaning: "a disabled device is not reported; it is retained",
+		Remedy:  "put the device or its rule back, or run `device retire`",
+	},
+	{
+		Code: "missing_but_allocated", Severity: SeverityWarning,
+		Meaning: "Placement refused to empty or delete the provider of a missing device, which is kept",
+		Remedy:  "put the device back, or follow the advice of `audit`",
+	},
+
+	// The changes that a report cannot apply.
+	{
+		Code: "card_change_while_held", Severity: SeverityWarning,
+		Meaning: "another card or drive is at the address of a held or disabled device, or the device is reported without the cleanup that" +
+			" it needs. The stored device is kept and fully reserved",
+		Remedy:   "undo the change, or let the server leave",
+		Explains: stoppedWork,
+	},
+	{
+		Code: "type_change_while_held", Severity: SeverityWarning,
+		Meaning:  "a device of another type is at the address of a held or disabled device. The stored device is kept and fully reserved",
+		Remedy:   "undo the change, or let the server leave",
+		Explains: stoppedWork,
+	},
+	{
+		Code: "class_change_while_held", Severity: SeverityWarning,
+		Meaning: "the report would change the resource class of a deployable that has allocations. The deployable keeps its class, and is " +
+			"fully reserved if it is held",
+		Remedy: "undo the change, or let the server leave",
+	},
+	{
+		Code: "handle_change_while_held", Severity: SeverityWarning,
+		Meaning: "the report would change a held handle. Its deployable is kept and fully reserved",
+		Remedy:  "undo the change, or let the server leave",
+	},
+	{
+		Code: "set_waiting", Severity: SeverityWarning,
+		Meaning: "a set was declared, changed or removed, and the new layout waits until all of its functions are free, enabled and " +
+			"readable. The old devices are kept and fully reserved",
+		Remedy:   "undo the change, or free and enable the members",
+		Explains: []Code{"erase_overdue"},
+	},
+	{
+		Code: "managed_conflict", Severity: SeverityWarning,
+		Meaning: "the reported managed mode differs from the stored one, which only the agent's in-place update changes",
+		Remedy:  "undo the change, or let the server leave",
+	},
+	{
+		Code: "invalid_value", Severity: SeverityWarning,
+		Meaning: "the report contains an invalid value. The device is refused",
+		Remedy:  "correct the rule or the driver",
+	},
+	{
+		Code: "reported_twice", Severity: SeverityWarning,
+		Meaning: "the control path is reported twice with different content; the first is used",
+		Remedy:  "let only one driver select the device",
+	},
+	{
+		Code: "name_taken", Severity: SeverityWarning,
+		Meaning: "another device has a deployable with the same name. The device is refused",
+		Remedy:  "give the hosts unique names, and let only one driver select the device",
+	},
+	{
+		Code: "function_taken", Severity: SeverityWarning,
+		Meaning: "the handle's PCI function is already stored on the host or reported by another device. The new device or changed " +
+			"deployable waits until the other row is removed",
+		Remedy: "let only one driver select the function",
+	},
+	{
+		Code: "more_problems", Severity: SeverityInfo,
+		Meaning: "the report had more problems than are stored; `host plan` lists most of them",
+		Remedy:  "end the listed problems",
+	},
+
+	// The problems of the database and of Placement.
+	{
+		Code: "handle_shared", Severity: SeverityCritical,
+		Meaning: "the ARQs of several servers have one attach handle",
+		Remedy:  "shelve or delete all but one of the servers",
+	},
+	{
+		Code: "held_twice", Severity: SeverityWarning,
+		Meaning: "a device has two stored rows and both are held or disabled. The device is refused",
+		Remedy:  "enable one row, or let its server leave",
+	},
+	{
+		Code: "invalid_attach_info", Severity: SeverityWarning,
+		Meaning: "a stored attach_info is invalid; it is left unchanged",
+		Remedy:  "correct the row, or let the server leave",
+	},
+	{
+		Code: "no_resource_class", Severity: SeverityWarning,
+		Meaning: "a stored deployable has no resource class, so its inventory cannot be reserved",
+		Remedy:  "let the agent report the device again",
+	},
+	{
+		Code: "database_refused", Severity: SeverityWarning,
+		Meaning: "the database refused the device",
+		Remedy:  "remove the cause that the conductor's log names",
+	},
+	{
+		Code: "keeps_changing", Severity: SeverityWarning, IsOftenBrief: true,
+		Meaning: "the device kept changing concurrently; the next report retries",
+		Remedy:  "remove the cause that the conductor's log names",
+	},
+	{
+		Code: "foreign_provider", Severity: SeverityWarning,
+		Meaning: "the provider's name or UUID belongs to another host or service",
+		Remedy:  "give the hosts unique names, or delete the obsolete provider",
+	},
+	{
+		Code: "provider_without_row", Severity: SeverityWarning,
+		Meaning: "a provider created by Cyborg has no deployable in the database",
+		Remedy:  "run `host forget --orphans`",
+	},
+	{
+		Code: "placement_unreachable", Severity: SeverityWarning,
+		Meaning:  "Placement was unreachable, failed or lacks the host's provider; the next report retries",
+		Remedy:   "check Placement and the conductor's `[placement]` options",
+		Explains: []Code{"placement_mismatch"},
+	},
+	{
+		Code: "placement_refused", Severity: SeverityWarning,
+		Meaning:  "Placement refused a request, such as the move of an allocation",
+		Remedy:   "check Placement and the conductor's `[placement]` options",
+		Explains: []Code{"placement_mismatch"},
+	},
+	{
+		Code: "withheld", Severity: SeverityWarning, Alert: "CyborgOrphanedARQs", isDeviceReason: true,
+		Meaning: "an ARQ holds a unit that Placement does not allocate to its instance",
+		Remedy:  "run `arq restore` or `arq release`",
+	},
+	{
+		Code: "handle_leaked", Severity: SeverityWarning, IsOftenBrief: true, isDeviceReason: true,
+		Meaning: "an attach handle is marked as in use but has no ARQ",
+		Remedy:  "follow the advice of `audit`",
+	},
+	{
+		Code: "guest_without_arq", Severity: SeverityInfo, IsOftenBrief: true, isDeviceReason: true,
+		Meaning:  "a libvirt guest has the function, or a related one, without an ARQ, as with Nova's own passthrough",
+		Remedy:   "none for Nova's own guest; otherwise follow the advice of `audit --ask-hosts`, or undefine the guest",
+		Explains: []Code{"erase_waiting"},
+	},
+
+	// The problems of cleanups and other operations.
+	{
+		Code: "erase_failed", Severity: SeverityWarning, isDeviceReason: true,
+		Meaning:  "the erase of a drive or the cleanup of a card has failed, and the device is quarantined",
+		Remedy:   "remove the cause and run `device clean`, or run `device retire` or `device mark-clean`",
+		Explains: []Code{"drive", "address_changed"},
+	},
+	{
+		Code: "erase_waiting", Severity: SeverityWarning, IsOftenBrief: true, isDeviceReason: true,
+		Meaning:  "a cleanup cannot start, for example because the last server may still need the data",
+		Remedy:   "remove the cause, or run `arq restore` or `device clean --discard-data`",
+		Explains: []Code{"drive", "guest_without_arq", "address_changed"},
+	},
+	{
+		Code: "operation_unknown", Severity: SeverityWarning, isDeviceReason: true,
+		Meaning: "the lease of a host operation or cleanup has expired",
+		Remedy:  "start the agent, or run `operation release`",
+	},
+	{
+		Code: "erase_overdue", Severity: SeverityWarning, Alert: "CyborgEraseOverdue",
+		Meaning: "a cleanup has been pending for over an hour, and does not wait for another card's command",
+		Remedy:  "start the agent",
+	},
+	{
+		Code: "withdrawn", Severity: SeverityWarning, IsOftenBrief: true, isDeviceReason: true,
+		Meaning:  "the device is not published to Placement, and no cause is recorded",
+		Remedy:   "wait for the next report, or start the agent",
+		Explains: []Code{"placement_mismatch"},
+	},
+
+	// The problems that the database does not show.
+	{
+		Code: "drive", Severity: SeverityWarning, Alert: "CyborgDriveNeedsOperator",
+		Meaning: "the agent refuses a drive, or its erase waits or has stalled (`host show` only)",
+		Remedy:  "remove the cause, exclude the drive, or run `cyborg-agent nvme adopt`",
+	},
+	{
+		Code: "placement_mismatch", Severity: SeverityInfo,
+		Meaning: "Placement and the database count different free units, as during a build or with a manual reservation (`host show` only)",
+		Remedy:  "follow the advice of `audit`, or run `provider sync`",
+	},
+}

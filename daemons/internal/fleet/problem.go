@@ -1,0 +1,122 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// SettlingTime is how long the problems of an ordinary build or delete can last.
+const SettlingTime = 2 * time.Minute
+
+// Problem is a condition that an operator should know of.
+type Problem struct {
+	Host    string `json:"host"`
+	Address string `json:"address,omitempty"` // empty for a problem of the whole host
+	Reason
+	Severity Severity  `json:"severity"`
+	Since    time.Time `json:"since,omitzero"` // zero if unknown
+	// IsSettling means that the problem is often brief, and is not known to have lasted for [SettlingTime].
+	IsSettling bool `json:"settling,omitempty"`
+	// Card is the card of a virtual function, and otherwise equals Address.
+	Card string `json:"card,omitempty"`
+	// Devices holds the UUIDs of the stored devices at the address, and DeviceType the type of the first.
+	Devices    []string         `json:"device_uuids,omitempty"`
+	DeviceType string           `json:"device_type,omitempty"`
+	Servers    []AffectedServer `json:"servers,omitempty"`
+	// CausedBy is the code of the problem that explains this one. It is empty for a root cause.
+	CausedBy Code `json:"caused_by,omitempty"`
+}
+
+// AffectedServer is a server that has a device with a problem, or has data on it.
+type AffectedServer struct {
+	Instance string `json:"instance_uuid"`
+	Project  string `json:"project_id,omitempty"` // empty if the server has no ARQ for the device
+}
+
+// NeedsOperator reports whether the problem is a root cause that is neither intended nor likely to end by itself.
+func (p Problem) NeedsOperator() bool {
+	return p.CausedBy == "" && p.Severity != SeverityInfo && !p.IsSettling
+}
+
+// Explains reports whether another problem of the same host follows from this one. A problem never explains a worse one.
+func (p Problem) Explains(other Problem) bool {
+	if !slices.Contains(p.Code.Kind().Explains, other.Code) || compareUrgency(&p, &other) >= 0 {
+		return false
+	}
+	if p.Address == "" || p.Address == other.Address || p.Address == other.Card {
+		return true
+	}
+	sharesDevice := slices.ContainsFunc(p.Devices, func(id string) bool { return slices.Contains(other.Devices, id) })
+	isOfOtherMember := other.Code.Kind().isOfOneCard && other.Remedy != p.Remedy
+	return sharesDevice && !isOfOtherMember
+}
+
+// compareUrgency puts the worse problem first.
+func compareUrgency(a, b *Problem) int {
+	if a.Severity != b.Severity {
+		return cmp.Compare(a.Severity.rank(), b.Severity.rank())
+	}
+	return cmp.Compare(a.Code.rank(), b.Code.rank())
+}
+
+// sortByUrgency returns pointers to the problems, the worst first, and leaves the problems in place.
+func sortByUrgency(problems []Problem) []*Problem {
+	sorted := make([]*Problem, len(problems))
+	for i := range problems {
+		sorted[i] = &problems[i]
+	}
+	slices.SortStableFunc(sorted, compareUrgency)
+	return sorted
+}
+
+// linkCauses sets CausedBy of one host's problems. Only a root cause explains others, so at least one always remains.
+func linkCauses(problems []Problem) {
+	var roots []*Problem
+	for _, p := range sortByUrgency(problems) {
+		p.CausedBy = ""
+		if i := slices.IndexFunc(roots, func(root *Problem) bool { return root.Explains(*p) }); i >= 0 {
+			p.CausedBy = roots[i].Code
+		} else {
+			roots = append(roots, p)
+		}
+	}
+}
+
+// SelectCauses returns the problems that no other one explains, the worst first.
+func SelectCauses(problems []Problem) (causes []Problem) {
+	for _, p := range sortByUrgency(problems) {
+		if p.CausedBy == "" {
+			causes = append(causes, *p)
+		}
+	}
+	return causes
+}
+
+// Causes returns the root causes of the host's problems, the worst first.
+func (h *Host) Causes() []Problem { return SelectCauses(h.Problems) }
+
+// Causes returns the root causes of all problems, the worst first.
+func (o *Overview) Causes() []Problem { return SelectCauses(o.Problems()) }
+
+// GroupByRemedy joins the problems of a host that one action ends, such as a wrong rule that selects eight cards. It keeps their order.
+func GroupByRemedy(problems []Problem) (groups [][]Problem) {
+	type identity struct {
+		host, remedy string
+		code         Code
+		severity     Severity
+		isSettling   bool
+	}
+	positions := map[identity]int{}
+	for _, p := range problems {
+		key := identity{p.Host, p.Remedy, p.Code, p.Severity, p.IsSettling}
+		i, isKnown := positions[key]
+		if !isKnown {
+			i = len(groups)
+			positions[key] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], p)
+	}
+	return groups
+}
