@@ -40,6 +40,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: More than 5% of API requests fail or are refused. Read the log of cyborg-api.
+      # This rule covers every problem that has no rule of its own; make sample writes the list of the others.
+      # A drive's failed erase is left to CyborgEraseFailed if its agent is scraped, and an outage to CyborgServiceNotReady.
+      - alert: CyborgProblem
+        expr: >-
+          max by (host, address, code, severity) (
+          cyborg_problem{severity!="info", code!~"report_overdue|stale|card_lost|device_faulty|no_iommu|no_vfio_driver|no_vgpu_type|link_degraded|pci_errors|withheld|erase_overdue|drive"}
+          unless (cyborg_problem{code="erase_failed", type="NVME"}
+          and on (host) (cyborg_agent_host and on (job, instance) cyborg_nvme_devices{state="error"} > 0))
+          unless (cyborg_problem{code=~"report_failed|placement_unreachable"} and on (job, instance) cyborg_ready == 0))
+        for: 10m
+        annotations:
+          summary: >-
+            {{ if $labels.host }}Host {{ $labels.host }} has the problem {{ $labels.code }}{{ with $labels.address }} at {{ . }}{{ end }}.
+            Run cyborg-manage health --host {{ $labels.host }}.
+            {{- else }}The problem {{ $labels.code }} occurs {{ $value }} times. Run cyborg-manage health.{{ end }}
       - alert: CyborgHostStale
         expr: max by (host) (cyborg_host_stale) == 1 unless on (host) cyborg_host_drained
         for: 5m
@@ -57,19 +72,19 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Card {{ $labels.address }} of {{ $labels.host }} has left the PCI bus. Run cyborg-manage host show {{ $labels.host }}.
+          summary: Card {{ $labels.address }} of {{ $labels.host }} has left the PCI bus. Run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgCardFaulty
         expr: max by (host, address, problem) (cyborg_card_problem{health="faulty"}) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Card {{ $labels.address }} of {{ $labels.host }} is unusable ({{ $labels.problem }}). Run cyborg-manage host show {{ $labels.host }}.
+          summary: Card {{ $labels.address }} of {{ $labels.host }} is unusable ({{ $labels.problem }}). Run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgCardDegraded
         expr: max by (host, address, problem) (cyborg_card_problem{health="degraded"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Card {{ $labels.address }} of {{ $labels.host }} is degraded ({{ $labels.problem }}). Run cyborg-manage host show {{ $labels.host }}.
+          summary: Card {{ $labels.address }} of {{ $labels.host }} is degraded ({{ $labels.problem }}). Run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgNoSchedulableUnits
         expr: max by (resource_class) (cyborg_schedulable_units) == 0
         for: 30m
@@ -87,8 +102,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Another client removes Cyborg's reservations in Placement. Look for a Python conductor.
+      # This rule is silent if another problem, such as the loss of the drive, explains all failures of the host.
       - alert: CyborgEraseFailed
-        expr: cyborg_nvme_devices{state="error"} > 0
+        expr: >-
+          cyborg_nvme_devices{state="error"} > 0
+          unless on (job, instance) (cyborg_agent_host and on (host)
+          (cyborg_problem{type="NVME", severity!="info"} unless on (host) cyborg_problem{type="NVME", code="erase_failed"}))
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -99,14 +118,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The erase of {{ $labels.address }} at {{ $labels.instance }} makes no progress. Read the kernel log.
+      # The second line serves older conductors, which do not tell causes from their effects.
       - alert: CyborgEraseOverdue
-        expr: max(cyborg_nvme_cleanups_overdue) > 0
+        expr: >-
+          max(cyborg_fleet_problems{code="erase_overdue", severity!="info"}) > 0
+          or (max(cyborg_nvme_cleanups_overdue) > 0 unless on () cyborg_fleet_problems)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: An NVMe erase has been pending or running for over an hour. Run cyborg-manage nvme list.
+          summary: An erase or cleanup has been pending for over an hour. Run cyborg-manage health.
+      # This rule is silent while the host has as many other alerts for its drives.
       - alert: CyborgDriveNeedsOperator
-        expr: cyborg_nvme_drives_waiting > 0
+        expr: >-
+          cyborg_nvme_drives_waiting > 0
+          unless on (job, instance) cyborg_nvme_drives_waiting <= on (job, instance) group_left () max by (job, instance) (
+          cyborg_agent_host * on (host) group_left () count by (host) (max by (host, address) (cyborg_problem{type="NVME", severity!="info"})))
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -118,3 +118,40 @@ tests:
           - {labels: '{alertname="CyborgDriveHealthWarning",address="1"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: ALERTS, eval_time: 33m, exp_samples: []}
+
+  # A problem fires once for all conductors, with its severity. A failed drive hides neither a card nor a drive that is not admitted.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_problem{instance="a",host="h",address="1",type="PCI",code="erase_failed",severity="warning"}', values: '1x90'}
+      - {series: 'cyborg_problem{instance="b",host="h",address="1",type="PCI",code="erase_failed",severity="warning"}', values: '1x90'}
+      - {series: 'cyborg_problem{instance="a",host="h",address="2",type="NVME",code="erase_failed",severity="warning"}', values: '1x90'}
+      - {series: 'cyborg_problem{instance="a",host="unscraped",address="2",type="NVME",code="erase_failed",severity="warning"}', values: '1x90'}
+      - {series: 'cyborg_problem{instance="a",code="address_changed",severity="critical"}', values: '500x90'}
+      - {series: 'cyborg_agent_host{instance="agent",host="h"}', values: '1x90'}
+      - {series: 'cyborg_agent_host{instance="agent",host="h.example.org"}', values: '1x90'}
+      - {series: 'cyborg_nvme_devices{instance="agent",state="error"}', values: '1x90'}
+      - {series: 'cyborg_nvme_drives_waiting{instance="agent"}', values: '2x90'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing",instance="agent"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="CyborgEraseFailed"}', value: 1}
+          - {labels: '{alertname="CyborgDriveNeedsOperator"}', value: 1}
+    alert_rule_test:
+      - alertname: CyborgProblem
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {host: h, address: "1", code: erase_failed, severity: warning}
+            exp_annotations: {summary: Host h has the problem erase_failed at 1. Run cyborg-manage health --host h.}
+          - exp_labels: {host: unscraped, address: "2", code: erase_failed, severity: warning}
+            exp_annotations: {summary: Host unscraped has the problem erase_failed at 2. Run cyborg-manage health --host unscraped.}
+          - exp_labels: {code: address_changed, severity: critical}
+            exp_annotations: {summary: The problem address_changed occurs 500 times. Run cyborg-manage health.}
+
+  # An outage of Placement fires for the conductor, and not for each host.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_problem{instance="a",host="h",code="report_failed",severity="warning"}', values: '1x20'}
+      - {series: 'cyborg_ready{instance="a"}', values: '0x20'}
+    promql_expr_test:
+      - {expr: count by (alertname) (ALERTS), eval_time: 15m, exp_samples: [{labels: '{alertname="CyborgServiceNotReady"}', value: 1}]}

@@ -201,14 +201,14 @@ func TestOverdueEraseIsLoggedOnce(t *testing.T) {
 		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), []string{request}))
 		for range 9 {
 			w.Pass(20 * time.Minute)
-			w.Must(w.runJobs("remind-agents"))
+			w.Must(w.runJobs("count-units"))
 		}
 		if n := w.Log.Count("has waited an hour for its erase"); n != 1 || overdue() != 1 {
 			w.Errorf("logged %d times, and %v drives are counted", n, overdue())
 		}
 		drive := w.device().UUID
 		w.Must(errors.Join(w.Store.BeginCleanup(w.Context(), drive, "a"), w.Store.FinishCleanup(w.Context(), drive, "a", cyborg.Available, "")))
-		w.sweepFor(time.Second)
+		w.Must(w.runJobs("count-units"))
 		if overdue() != 0 {
 			w.Errorf("%v drives are counted after the erase", overdue())
 		}

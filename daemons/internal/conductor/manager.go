@@ -127,8 +127,6 @@ type Config struct {
 	Hosts Hosts
 	// Admit, if set, is called before each report and each object method that can write. Its error refuses the call.
 	Admit func(context.Context, *hardware.Sender) error
-	// Overdue, if set, is called by [Manager.RemindAgents] with the number of drives and cards whose cleanup has been pending or running for an hour.
-	Overdue func(n int)
 	// Restored, if set, is called after restoring Placement reservations that another writer had removed. It receives
 	// their number, and must be safe for concurrent use.
 	Restored func(n int)
@@ -159,10 +157,8 @@ type Manager struct {
 	backlog    pendingEvents // the events of a previous conductor
 	hasBacklog bool
 
-	// Only [Manager.RemindAgents] uses the next three fields.
-	capLogged bool            // the RPC cap that blocks NVMe binds has been logged
-	begun     begunCleanups   // as of the last call
-	overdue   map[string]bool // UUIDs of the drives whose overdue erase has been logged
+	// Only [Manager.RemindAgents] uses the next field.
+	capLogged bool // the RPC cap that blocks NVMe binds has been logged
 
 	programming chan struct{} // semaphore with one element per FPGA being programmed
 }

@@ -3,10 +3,8 @@ package conductor
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // agentCap is the message shown when [upgrade_levels] agent is too low for the conductor to request an erase.
@@ -28,34 +26,7 @@ func (m *Manager) RemindAgents(ctx context.Context) error {
 			hosts.Go(func() { m.teardown.Clean(ctx, d.Host, arq.Device{UUID: d.UUID, Type: arq.DeviceTypeNVMe}) })
 		}
 	}
-	unqueued, err := m.omitQueuedCleanups(ctx, pending)
-	if err != nil {
-		return err
-	}
-	m.logOverdueErases(unqueued)
 	return m.logAgentCap(ctx)
-}
-
-// overdueAfter is how long an erase may be pending or running before it is logged.
-const overdueAfter = time.Hour
-
-// logOverdueErases logs each overdue erase once. The agent's own metrics are unavailable if its host is down.
-func (m *Manager) logOverdueErases(pending []store.PendingCleanup) {
-	late := map[string]bool{}
-	for _, d := range pending {
-		if d.Since == nil || m.now().Sub(*d.Since) < overdueAfter {
-			continue
-		}
-		late[d.UUID] = true
-		if !m.overdue[d.UUID] {
-			m.log.Warn("nvme drive has waited an hour for its erase; check cyborg-manage nvme list and the agent, or remove a dead host with cyborg-manage host forget",
-				"device", d.UUID, "host", d.Host, "state", d.State, "since", *d.Since)
-		}
-	}
-	m.overdue = late
-	if m.cfg.Overdue != nil {
-		m.cfg.Overdue(len(late))
-	}
 }
 
 // logAgentCap logs that [upgrade_levels] agent is too low to use the stored NVMe drives. It logs this only once.

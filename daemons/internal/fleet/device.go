@@ -156,6 +156,7 @@ func (b *deviceBuilder) describeOperation(cause reconcile.Cause) Reason {
 func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	b.State = StateCleaning
 	b.Erase = &Erase{Host: b.Host, Address: b.Address, Device: b.UUID, Model: b.Model, Running: code == reconcile.CauseErasing, Since: b.ChangedAt[b.UUID]}
+	b.Erase.DeviceState = b.row.State
 	if b.row.State == reconcile.StatePendingCleaning {
 		b.Erase.Waiting = b.EraseWaits[b.UUID]
 	}

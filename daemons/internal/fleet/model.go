@@ -6,6 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // Overview is the state of all hosts according to the database.
@@ -154,4 +155,7 @@ type Erase struct {
 	Waiting string    `json:"waiting,omitempty"` // why the conductor delays the erase
 	// Drive has the progress. It is nil until the agent has been asked, and for devices other than NVMe drives.
 	Drive *cyborgrpc.DriveStatus `json:"drive,omitempty"`
+	// IsOverdue means that the cleanup has been pending or running for over an hour, and is not queued behind another.
+	IsOverdue   bool                  `json:"-"`
+	DeviceState reconcile.DeviceState `json:"-"`
 }

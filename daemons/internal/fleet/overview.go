@@ -129,21 +129,30 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 }
 
 func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
+	if changedAt, isKnown := s.ChangedAt[d.UUID]; isKnown && d.Erase != nil {
+		d.Erase.IsOverdue = s.now.Sub(changedAt) > overdueAfter && !h.isQueued(d)
+	}
 	for _, reason := range d.Reasons {
 		if reason.Code.Kind().isDeviceReason {
 			h.addProblem(d.Address, reason)
 		}
-		if reason.Code == CodeErasePending && s.now.Sub(d.Erase.Since) > overdueAfter && !h.isQueued(d) {
+		if reason.Code == CodeErasePending && d.Erase.IsOverdue {
 			ways := s.findSite(stored, d.Address).adviseOnIdleCleanup()
 			h.addProblem(d.Address, newReason(CodeEraseOverdue, "the erase has been pending for over an hour", ways))
 		}
 	}
 }
 
-// isQueued reports whether a pending device waits for another card's cleanup command.
+// isQueued reports whether a card's cleanup may only wait for another card's command. Interrupted cleanups resume one at a time,
+// and appear to run meanwhile. If the agent dies, the leases expire, and the cleanups that have begun become overdue.
 func (h *Host) isQueued(d *Device) bool {
-	return store.IsCleanedInTurn(d.Type) && slices.ContainsFunc(h.Devices, func(other Device) bool {
-		return store.IsCleanedInTurn(other.Type) && other.Erase != nil && other.Erase.Running
+	isAbandoned := d.Erase.DeviceState == reconcile.StateCleaning && !d.Erase.Running
+	if !store.IsCleanedInTurn(d.Type) || d.Erase.Waiting != "" || isAbandoned {
+		return false
+	}
+	return slices.ContainsFunc(h.Devices, func(other Device) bool {
+		hasBegun := other.Erase != nil && other.Erase.DeviceState == reconcile.StateCleaning
+		return hasBegun && other.UUID != d.UUID && store.IsCleanedInTurn(other.Type)
 	})
 }
 

@@ -96,6 +96,9 @@ func SelectCauses(problems []Problem) (causes []Problem) {
 // Causes returns the root causes of the host's problems, the worst first.
 func (h *Host) Causes() []Problem { return SelectCauses(h.Problems) }
 
+// NeedsOperator reports whether any problem of the host does.
+func (h *Host) NeedsOperator() bool { return slices.ContainsFunc(h.Problems, Problem.NeedsOperator) }
+
 // Causes returns the root causes of all problems, the worst first.
 func (o *Overview) Causes() []Problem { return SelectCauses(o.Problems()) }
 

@@ -1,6 +1,7 @@
 package remedy
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
@@ -60,6 +61,12 @@ func (w Way) WithWarning(text string) Way {
 // IsHarmless reports whether the way destroys and risks nothing.
 func (w Way) IsHarmless() bool { return w.Warning == "" && len(w.ErasesDrivesOf) == 0 }
 
+// HasCommand reports whether the command of any step begins with the words.
+func (ways Ways) HasCommand(words ...string) bool {
+	isMatch := func(s Step) bool { return len(s.Command) >= len(words) && slices.Equal(s.Command[:len(words)], words) }
+	return slices.ContainsFunc(ways, func(w Way) bool { return slices.ContainsFunc(w.Steps, isMatch) })
+}
+
 // String puts the command in backquotes, in a form that is safe to paste into a shell.
 func (s Step) String() string {
 	if len(s.Command) == 0 {
@@ -76,14 +83,21 @@ func (s Step) String() string {
 	return text
 }
 
-func (w Way) String() string {
-	steps := make([]string, len(w.Steps))
-	for i, step := range w.Steps {
-		steps[i] = step.String()
-	}
-	text := strings.Join(steps, ", then ")
+func (w Way) String() string { return strings.Join(w.Lines(), " ") }
+
+// Lines returns the text of the way, with one line for each step.
+func (w Way) Lines() []string {
+	var lines []string
+	var text string
 	if w.If != Always {
-		text = "if " + string(w.If) + ", " + text
+		text = "if " + string(w.If) + ", "
+	}
+	for i, step := range w.Steps {
+		if i > 0 {
+			lines = append(lines, text+",")
+			text = "then "
+		}
+		text += step.String()
 	}
 	if w.Warning != "" {
 		text += " (" + w.Warning + ")"
@@ -91,7 +105,7 @@ func (w Way) String() string {
 	if len(w.ErasesDrivesOf) > 0 {
 		text += "; this erases the NVMe drives of server " + strings.Join(w.ErasesDrivesOf, " and ")
 	}
-	return text
+	return append(lines, text)
 }
 
 func (ways Ways) String() string {

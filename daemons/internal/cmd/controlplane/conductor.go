@@ -46,7 +46,6 @@ func (p *Plane) addConductor() error {
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),
 		StepTimeout: messaging.Timeout(cfg),
 		Moved:       func(to string, took time.Duration) { m.moves.WithLabelValues(to).Observe(took.Seconds()) },
-		Overdue:     func(n int) { m.overdue.Set(float64(n)) },
 		Restored:    func(n int) { m.restored.Add(float64(n)) },
 	})
 	if err != nil {

@@ -68,7 +68,11 @@ func (m *metrics) declareGauges() {
 	m.units.declare("cyborg_schedulable_units", "Units that are free according to the database, by resource class"+countsAll, "resource_class")
 	m.units.declare("cyborg_model_units", "Units by model, resource class and state"+countsAll, "model", "resource_class", "state")
 	m.units.declare("cyborg_project_units", "Used units by project, model and resource class, if [conductor] project_metrics is set"+countsAll, "project_id", "model", "resource_class")
-	m.units.declare("cyborg_card_problem", "1 for each problem of a card; health is lost, faulty or degraded.", "host", "address", "health", "problem")
+	m.units.declare("cyborg_card_problem", "1 for each problem of a card, up to 1,000 of a kind; health is lost, faulty or degraded. A lost card has only one.",
+		"host", "address", "health", "problem")
+	m.units.declare("cyborg_problem", "1 for each root cause. More than 100 of one code and severity form one series without a host, which counts them.",
+		"host", "address", "type", "code", "severity")
+	m.units.declare("cyborg_fleet_problems", "Root causes by code and severity"+countsAll, "code", "severity")
 	m.hosts.declare("cyborg_host_drained", "1 for each drained host.", "host")
 	m.hosts.declare("cyborg_hosts_stale", "Hosts that are marked stale"+countsAll)
 	m.hosts.declare("cyborg_hosts_late", "Hosts without a report for two periods that are neither marked stale nor drained.")
@@ -110,7 +114,7 @@ func (m *metrics) setHosts(hosts []store.HostState, late int) {
 // unitsPauseFactor is the pause after counting units as a multiple of its duration. It limits the load in a large cloud.
 const unitsPauseFactor = 30
 
-// countUnitsIfDue exports the figures of "cyborg-manage capacity" and the problems of cards. Calls must not overlap.
+// countUnitsIfDue exports the figures of "cyborg-manage capacity" and the problems. Calls must not overlap.
 // During the pause after a failure, it repeats the error, so that the job does not appear to have recovered.
 func (m *metrics) countUnitsIfDue(ctx context.Context, read func(context.Context) (*fleet.Overview, error)) error {
 	start := time.Now()
@@ -144,7 +148,9 @@ func (m *metrics) exportUnits(ctx context.Context, read func(context.Context) (*
 			add("cyborg_units", c.Unschedulable, c.Class, "unschedulable")
 		}
 		m.addModelUnits(add, o)
-		addCardProblems(add, o)
+		causes := o.Causes()
+		addProblems(add, causes)
+		addCardProblems(add, causes)
 	})
 	return nil
 }
@@ -161,17 +167,6 @@ func (m *metrics) addModelUnits(add addSample, o *fleet.Overview) {
 	for _, c := range o.Capacity(fleet.Grouping{Project: true, Model: true}, fleet.Filter{}) {
 		if c.Used > 0 {
 			add("cyborg_project_units", c.Used, c.Project, c.Model, c.Class)
-		}
-	}
-}
-
-func addCardProblems(add addSample, o *fleet.Overview) {
-	type series struct{ host, address, code string }
-	isAdded := map[series]bool{} // a repeated series would fail the whole scrape
-	for _, p := range o.Problems() {
-		if key := (series{p.Host, p.Address, string(p.Code)}); p.Code.Health() != "" && !isAdded[key] {
-			isAdded[key] = true
-			add("cyborg_card_problem", 1, p.Host, p.Address, string(p.Code.Health()), string(p.Code))
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -80,8 +79,4 @@ func (p *Plane) reloadPolicy(ctx context.Context) error {
 		files.Poll(p.log)
 	}
 	return p.setCondition(ctx, conditionPolicy, p.deps.API.Policy.Err())
-}
-
-func (p *Plane) countUnits(ctx context.Context) error {
-	return p.metrics.countUnitsIfDue(ctx, (&fleet.Reader{Store: p.deps.Store}).Overview)
 }

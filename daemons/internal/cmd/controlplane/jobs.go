@@ -39,7 +39,7 @@ func (p *Plane) selectJobs() (jobs []service.Job) {
 		add("schedule-erases", 5*time.Second, sweepTimeout, p.gate.ScheduleErases, nil)
 		add("record-assignments", time.Minute, sweepTimeout, d.Store.BackfillBindHistory, nil)
 		add("prune-history", time.Hour, sweepTimeout, p.pruneHistory, nil)
-		add("count-units", healthInterval, healthTimeout, p.countUnits, nil)
+		add("count-units", healthInterval, healthTimeout, p.evaluateFleet, nil)
 
 		// These jobs also use the message bus.
 		add("resolve-operations", sweep, sweepTimeout, m.ResolveOperations, m.OperationsDue())

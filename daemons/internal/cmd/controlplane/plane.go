@@ -72,19 +72,20 @@ type Plane struct {
 	Jobs   []service.Job
 	Runner *service.JobRunner
 
-	deps     Dependencies
-	log      *slog.Logger
-	store    Store // deps.Store with its hook
-	tracker  *instances.Tracker
-	agents   conductor.Agents // Agents with its hook
-	registry *ovo.Registry
-	client   *rpc.Client
-	leases   *operations.Leases
-	metrics  *metrics
-	gate     *instances.Gate
-	hosts    *hosts.Monitor
-	server   *rpc.Server
-	serving  chan struct{}
+	deps      Dependencies
+	log       *slog.Logger
+	store     Store // deps.Store with its hook
+	tracker   *instances.Tracker
+	agents    conductor.Agents // Agents with its hook
+	registry  *ovo.Registry
+	client    *rpc.Client
+	leases    *operations.Leases
+	metrics   *metrics
+	evaluated evaluation
+	gate      *instances.Gate
+	hosts     *hosts.Monitor
+	server    *rpc.Server
+	serving   chan struct{}
 }
 
 // New assembles a control plane. It starts nothing and sends no request.

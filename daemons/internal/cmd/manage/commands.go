@@ -27,7 +27,8 @@ type Tool struct {
 	PCIIDs fleet.Catalog
 }
 
-const programHelp = "Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
+const programHelp = "Start with health, which lists what is wrong and what to do.\n" +
+	"Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
 	"ARQ and HANDLE are UUIDs. SERVER and INSTANCE are the name or UUID of a server.\n" +
 	"History, erase records, drains and most audited commands need the extension tables, which cyborg-dbsync upgrade creates.\n" +
 	"Exits with code 0 on success, 1 on failure and 2 on a usage error."
@@ -62,6 +63,7 @@ func (t Tool) RootCommand() cli.Command {
 			t.deviceRetireCommand(),
 			t.deviceReplaceCommand(),
 		}},
+		t.healthCommand(),
 		{Use: "history", Short: "Expire the history that device show prints", Commands: []cli.Command{
 			t.historyPurgeCommand(),
 		}},

@@ -41,7 +41,7 @@ func (s *session) listHosts(ctx context.Context) error {
 		return slices.Concat(
 			[]string{v.Name, v.Status(), formatAge(v.ReportedAt)},
 			formatNumbers(v.DeviceCount, v.Units.Free, v.Units.Used, v.Units.Unschedulable),
-			[]string{joinDistinct(v.Problems, func(p fleet.Problem) string { return string(p.Code) })},
+			[]string{joinDistinct(v.Causes(), func(p fleet.Problem) string { return string(p.Code) })},
 		)
 	})
 }

@@ -34,6 +34,7 @@ func (s *session) showHost(ctx context.Context) error {
 	if s.Format() == "json" {
 		return cli.WriteJSON(s.Stdout, h)
 	}
+	defer s.warnOfNovaCommands(h.Problems)
 	return writeHost(s.Stdout, h)
 }
 
@@ -121,33 +122,60 @@ func tabulateDrives(drives []cyborgrpc.DriveStatus) [][]string {
 	return rows
 }
 
-// formatReasons prints each distinct reason once, with the addresses that it applies to.
+// formatReasons prints each distinct cause once, with the addresses that it applies to and the problems that it explains.
 func formatReasons(title string, problems []fleet.Problem) string {
 	if len(problems) == 0 {
 		return ""
 	}
-	var order []fleet.Reason
-	addresses := map[int][]string{} // by index in order
-	for _, p := range problems {
-		i := slices.IndexFunc(order, p.IsSameReason)
-		if i < 0 {
-			i = len(order)
-			order = append(order, p.Reason)
-		}
-		addresses[i] = append(addresses[i], p.Address)
-	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s:\n", title)
-	for i, r := range order {
-		subject := strings.TrimSpace(string(r.Code) + " " + strings.Join(addresses[i], " "))
-		fmt.Fprintf(&b, "  %s\n", cli.Printable(subject+": "+r.Detail))
-		label := "remedy"
-		for _, way := range r.Ways {
-			fmt.Fprintf(&b, "    %6s: %s\n", label, cli.Printable(way.String()))
-			label = "or"
+	for _, causes := range groupByReason(fleet.SelectCauses(problems)) {
+		fmt.Fprintf(&b, "  %s\n", describeReason(causes))
+		effects := slices.DeleteFunc(slices.Clone(problems), func(p fleet.Problem) bool {
+			return !slices.ContainsFunc(causes, func(cause fleet.Problem) bool { return cause.Explains(p) })
+		})
+		isPrinted := map[string]bool{}
+		writeNewWays(&b, causes[0], isPrinted)
+		for _, group := range groupByReason(effects) {
+			fmt.Fprintf(&b, "    effect: %s\n", describeReason(group))
+			writeNewWays(&b, group[0], isPrinted)
 		}
 	}
 	return b.String()
+}
+
+func groupByReason(problems []fleet.Problem) (groups [][]fleet.Problem) {
+	for _, p := range problems {
+		i := slices.IndexFunc(groups, func(group []fleet.Problem) bool { return p.IsSameReason(group[0].Reason) })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], p)
+	}
+	return groups
+}
+
+func describeReason(group []fleet.Problem) string {
+	words := []string{string(group[0].Code)}
+	for _, p := range group {
+		words = append(words, p.Address)
+	}
+	return cli.Printable(strings.TrimSpace(strings.Join(words, " ")) + ": " + group[0].Detail)
+}
+
+// writeNewWays skips the ways that an effect shares with its cause, which are usually all.
+func writeNewWays(b *strings.Builder, p fleet.Problem, isPrinted map[string]bool) {
+	for _, way := range p.Ways {
+		label := "or"
+		if len(isPrinted) == 0 {
+			label = "remedy"
+		}
+		if text := way.String(); !isPrinted[text] {
+			fmt.Fprintf(b, "    %6s: %s\n", label, cli.Printable(text))
+			isPrinted[text] = true
+		}
+	}
 }
 
 func formatProtectionsOff(all []protection.Advice) string {

@@ -33,6 +33,7 @@ func (s *site) withOverview(build func(*fleet.Overview, url.Values) view) loader
 type overviewPage struct {
 	Units          fleet.Units
 	Stale, Drained int
+	Waiting        int // problems that need an operator
 	Capacity       listing[fleet.Capacity]
 	Hosts          listing[*fleet.Host]
 	Problems       listing[fleet.Problem]
@@ -41,11 +42,18 @@ type overviewPage struct {
 
 func buildOverview(o *fleet.Overview, _ url.Values) view {
 	hosts := slices.Concat(selectHosts(o, "problems"), selectHosts(o, "healthy"))
+	causes := o.Causes()
+	waiting := 0
+	for _, p := range causes {
+		if p.NeedsOperator() {
+			waiting++
+		}
+	}
 	return view{Title: "Overview", Section: "Overview", Body: overviewPage{
-		Units: o.Units, Stale: len(selectHosts(o, "stale")), Drained: len(selectHosts(o, "drained")),
+		Units: o.Units, Stale: len(selectHosts(o, "stale")), Drained: len(selectHosts(o, "drained")), Waiting: waiting,
 		Capacity: previewList(sumByModel(o), previewModels, "/capacity"),
 		Hosts:    previewList(hosts, previewHosts, "/hosts"),
-		Problems: previewList(o.Problems(), previewProblems, "/problems"),
+		Problems: previewList(causes, previewProblems, "/problems"),
 		Erases:   previewList(o.Erases(), previewErases, "/erases"),
 	}}
 }
@@ -59,7 +67,7 @@ func buildCapacity(o *fleet.Overview, query url.Values) view {
 }
 
 func buildProblems(o *fleet.Overview, query url.Values) view {
-	return view{Title: "Problems", Section: "Problems", Body: paginateList(o.Problems(), query, "page")}
+	return view{Title: "Problems", Section: "Problems", Body: paginateList(o.Causes(), query, "page")}
 }
 
 // hostFilter names a subset of the hosts. An unknown filter selects all hosts.

@@ -56,6 +56,7 @@ var cleanupScenarios = []scenario{
 		w.refit("card2", "new2")
 		w.settle()
 		w.refit("card3", "new3")
+		w.faults = 2
 		cleaned := 0
 		w.allow(remedy.CleanDevice, func() { cleaned++ })
 		w.checks = append(w.checks, func() {

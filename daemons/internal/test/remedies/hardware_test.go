@@ -29,6 +29,7 @@ var hardwareScenarios = []scenario{
 		w.addHost(testcloud.Hardware{Devices: gpuBehindPort, Config: selectGPUs("")})
 		w.writeAttribute(first, "current_link_width", "4")
 		w.writeAttribute(first, "aer_dev_fatal", "TOTAL_ERR_FATAL 1")
+		w.faults = 2
 		w.confirm(remedy.StateIsAcceptable)
 	}},
 	{"driver is bound", "no_vfio_driver", func(w *world) {

@@ -61,6 +61,13 @@ var hostScenarios = []scenario{
 		w.Nova.MarkDeleted(s.ID)
 		w.expectFree(first, second, third)
 	}},
+	{"second holder is shelved", "handle_shared", func(w *world) {
+		w.reportCards(card{Units: 2})
+		w.Boot(w.host.Card(0))
+		w.Boot(w.host.Card(0))
+		w.Exec("UPDATE extended_accelerator_requests SET attach_handle_id = (SELECT MIN(id) FROM attach_handles)")
+		w.Exec("UPDATE attach_handles SET in_use = FALSE WHERE id > (SELECT MIN(id) FROM attach_handles)")
+	}},
 	{"unwanted guest is undefined", "guest_without_arq", func(w *world) {
 		w.addHost(describeGPUs(""))
 		w.NewServer().DefineGuestWith(w.host, first)

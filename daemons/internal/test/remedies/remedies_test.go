@@ -34,6 +34,7 @@ func TestPrintedRemedyEndsEachProblem(t *testing.T) {
 				runWorld(t, func(w *world) {
 					s.plant(w)
 					w.settle()
+					w.checkHealth()
 					w.resolve(fleet.Code(code))
 				})
 			})
@@ -103,6 +104,32 @@ func TestEveryCodeHasAScenarioOrNeedsNoOperator(t *testing.T) {
 	for _, code := range covered {
 		if !slices.Contains(declared, code) {
 			t.Errorf("found no declaration of the code %s", code)
+		}
+	}
+}
+
+func TestEveryProblemHasOneEntryInTheTable(t *testing.T) {
+	t.Parallel()
+	declared := listDeclaredCodes(t)
+	entries := map[string]int{}
+	for _, kind := range fleet.ListKinds() {
+		entries[string(kind.Code)]++
+		if kind.Severity == "" || kind.Meaning == "" || kind.Remedy == "" {
+			t.Errorf("the entry %+v is incomplete", kind)
+		}
+		for _, code := range append([]fleet.Code{kind.Code}, kind.Explains...) {
+			if !slices.Contains(declared, string(code)) {
+				t.Errorf("the entry of %s names the undeclared code %s", kind.Code, code)
+			}
+		}
+	}
+	for _, code := range declared {
+		want := 1
+		if needsNoOperator[code] != "" {
+			want = 0
+		}
+		if entries[code] != want {
+			t.Errorf("the code %s has %d entries, want %d", code, entries[code], want)
 		}
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -30,10 +33,13 @@ type world struct {
 	tasks       map[remedy.Task]func()
 	checks      []func() // run after the last problem has ended
 	stopReports func()
+
+	agentMetrics *prometheus.Registry // nil for a Python agent
+	faults       int                  // the number of independent causes that the scenario has planted
 }
 
 func newWorld(c *testcloud.Cloud) *world {
-	w := &world{Cloud: c, tasks: map[remedy.Task]func(){}, stopReports: func() {}}
+	w := &world{Cloud: c, tasks: map[remedy.Task]func(){}, stopReports: func() {}, faults: 1}
 	w.operator.Confirms = func(_ fleet.Problem, fact remedy.Condition) bool { return slices.Contains(w.facts, fact) }
 	w.operator.Plans = func(_ fleet.Problem, task remedy.Task) func() { return w.tasks[task] }
 	return w
@@ -137,7 +143,13 @@ func describeGPUs(keys string) testcloud.Hardware {
 	return h
 }
 
-func (w *world) addHost(h testcloud.Hardware) { w.host = w.AddHost("cn1", h) }
+func (w *world) addHost(h testcloud.Hardware) {
+	h.Adjust = func(e *agentcmd.Embedding) {
+		w.agentMetrics = prometheus.NewRegistry()
+		e.Registry = w.agentMetrics
+	}
+	w.host = w.AddHost("cn1", h)
+}
 
 // boot starts a server with a libvirt definition, and lets the agent see it.
 func (w *world) boot(providers ...testcloud.Provider) *testcloud.Server {

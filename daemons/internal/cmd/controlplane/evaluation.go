@@ -1,0 +1,44 @@
+package controlplane
+
+import (
+	"context"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+)
+
+// evaluation is what the job count-units remembers of its last run.
+type evaluation struct {
+	isOverdue map[string]bool // by device UUID
+}
+
+// evaluateFleet is the conductor's only periodic reading of the whole fleet. Calls must not overlap.
+func (p *Plane) evaluateFleet(ctx context.Context) error {
+	reader := fleet.Reader{Store: p.deps.Store, ReportPeriod: p.deps.Config.Seconds("conductor", "agent_report_period")}
+	var overview *fleet.Overview
+	err := p.metrics.countUnitsIfDue(ctx, func(ctx context.Context) (_ *fleet.Overview, err error) {
+		overview, err = reader.Overview(ctx)
+		return overview, err
+	})
+	if overview == nil { // the reading has failed, or was not due
+		return err
+	}
+	p.reportOverdueErases(overview.Erases())
+	return nil
+}
+
+// reportOverdueErases logs each overdue erase once. The agent's own metrics are unavailable if its host is down.
+func (p *Plane) reportOverdueErases(erases []fleet.Erase) {
+	isOverdue := map[string]bool{}
+	for _, e := range erases {
+		if !e.IsOverdue {
+			continue
+		}
+		isOverdue[e.Device] = true
+		if !p.evaluated.isOverdue[e.Device] {
+			p.log.Warn("nvme drive has waited an hour for its erase; check cyborg-manage nvme list and the agent, or remove a dead host with cyborg-manage host forget",
+				"device", e.Device, "host", e.Host, "state", e.DeviceState, "since", e.Since)
+		}
+	}
+	p.evaluated.isOverdue = isOverdue
+	p.metrics.overdue.Set(float64(len(isOverdue)))
+}

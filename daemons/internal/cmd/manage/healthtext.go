@@ -1,0 +1,126 @@
+package manage
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+)
+
+func (r healthReport) writeText(w io.Writer) error {
+	var b strings.Builder
+	for _, group := range r.shown {
+		r.writeCause(&b, group)
+	}
+	fmt.Fprintln(&b, r.summarize())
+	var omitted []string
+	for _, code := range slices.Sorted(maps.Keys(r.omitted)) {
+		omitted = append(omitted, fmt.Sprintf("%d %s", r.omitted[code], code))
+	}
+	if len(omitted) > 0 {
+		fmt.Fprintln(&b, "Not shown without --all:", cli.Printable(strings.Join(omitted, ", ")))
+	}
+	fmt.Fprintf(&b, "Not checked: Placement and Nova (%s audit), and drives that an agent refuses (%[1]s host show HOST)\n", Program)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// writeCause prints problems that have one remedy.
+func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
+	first := group[0]
+	subject := first.Host + " " + joinDistinct(group, func(p fleet.Problem) string { return p.Address })
+	heading := fmt.Sprintf("%s %s  %s", strings.ToUpper(string(first.Severity)), first.Code, strings.TrimSpace(subject))
+	if first.IsSettling {
+		heading += "  new; may end by itself"
+	} else if !first.Since.IsZero() {
+		heading += "  for " + formatProblemAge(time.Since(first.Since))
+	}
+	fmt.Fprintln(b, cli.Printable(heading))
+
+	hasOneDetail := !slices.ContainsFunc(group, func(p fleet.Problem) bool { return p.Detail != first.Detail })
+	var details, servers, ways []string
+	for _, p := range group {
+		if hasOneDetail {
+			details = []string{cli.Printable(p.Detail)}
+		} else {
+			details = append(details, cli.Printable(strings.TrimPrefix(p.Address+": "+p.Detail, ": ")))
+		}
+		for _, server := range p.Servers {
+			servers = append(servers, "server "+cli.Printable(server.Instance))
+		}
+	}
+	slices.Sort(servers)
+	conjunction := ""
+	for _, way := range first.Ways {
+		ways = append(ways, conjunction+cli.Printable(way.String()))
+		conjunction = "or "
+	}
+	writeProblemField(b, "Cause:", details...)
+	writeProblemField(b, "Affects:", slices.Compact(servers)...)
+	writeProblemField(b, "Next:", ways...)
+	writeProblemField(b, "Details:", cli.Printable(adviseOnDetails(first).String()))
+	fmt.Fprintln(b)
+}
+
+func adviseOnDetails(p fleet.Problem) remedy.Step {
+	return remedy.Manage("host", "show", p.Host)
+}
+
+func writeProblemField(b *strings.Builder, label string, lines ...string) {
+	for _, line := range lines {
+		fmt.Fprintf(b, "  %-8s %s\n", label, line)
+		label = ""
+	}
+}
+
+func (r healthReport) summarize() string {
+	problems := 0
+	hosts := map[string]bool{}
+	for _, group := range fleet.GroupByRemedy(r.Problems) {
+		if group[0].NeedsOperator() {
+			problems++
+			hosts[group[0].Host] = true
+		}
+	}
+	if problems == 0 {
+		return "No problem needs an operator on " + formatQuantity(r.Hosts, "host")
+	}
+	return fmt.Sprintf("%s on %d of %s", formatQuantity(problems, "problem"), len(hosts), formatQuantity(r.Hosts, "host"))
+}
+
+func formatQuantity(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func formatProblemAge(age time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case age >= 2*day:
+		return fmt.Sprintf("%d days", age/day)
+	case age >= 2*time.Hour:
+		return fmt.Sprintf("%d h", age/time.Hour)
+	case age >= time.Minute:
+		return fmt.Sprintf("%d min", age/time.Minute)
+	}
+	return fmt.Sprintf("%d s", max(0, age)/time.Second)
+}
+
+// warnOfNovaCommands translates the remedies for cyborg-standalone. They stay as they are, because a configuration with only
+// a database can also belong to a cloud.
+func (s *session) warnOfNovaCommands(problems []fleet.Problem) {
+	needsNova := slices.ContainsFunc(problems, func(p fleet.Problem) bool { return p.Ways.HasCommand("openstack", "server") })
+	if needsNova && deployment.Tool(s.cfg).Trial {
+		fmt.Fprintln(s.Stderr, "note: without Nova, as in cyborg-standalone, stop and start a guest yourself; "+
+			"in place of shelving or deleting it, stop it and delete its ARQs")
+	}
+}
