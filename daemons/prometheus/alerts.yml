@@ -45,7 +45,7 @@ groups:
       - alert: CyborgProblem
         expr: >-
           max by (host, address, code, severity) (
-          cyborg_problem{severity!="info", code!~"report_overdue|stale|card_lost|device_faulty|no_iommu|no_vfio_driver|no_vgpu_type|link_degraded|pci_errors|withheld|erase_overdue|drive"}
+          cyborg_problem{severity!="info", code!~"report_overdue|stale|card_lost|device_faulty|no_iommu|no_vfio_driver|no_vgpu_type|link_degraded|pci_errors|withheld|drive|erase_overdue"}
           unless (cyborg_problem{code="erase_failed", type="NVME"}
           and on (host) (cyborg_agent_host and on (job, instance) cyborg_nvme_devices{state="error"} > 0))
           unless (cyborg_problem{code=~"report_failed|placement_unreachable"} and on (job, instance) cyborg_ready == 0))
@@ -56,7 +56,7 @@ groups:
             Run cyborg-manage health --host {{ $labels.host }}.
             {{- else }}The problem {{ $labels.code }} occurs {{ $value }} times. Run cyborg-manage health.{{ end }}
       - alert: CyborgHostStale
-        expr: max by (host) (cyborg_host_stale) == 1 unless on (host) cyborg_host_drained
+        expr: max by (host) (cyborg_host_stale) == 1 unless on (host) (cyborg_host_drained or cyborg_problem{code="name_disputed"})
         for: 5m
         labels: {severity: warning}
         annotations:

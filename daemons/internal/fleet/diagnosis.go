@@ -70,18 +70,27 @@ func (g diagnosis) completeProblem(p *Problem) {
 		p.DeviceType = cmp.Or(p.DeviceType, d.Type)
 	}
 	p.Servers = g.listAffectedServers(p, devices)
-	p.Since = g.findStart(p)
+	recordedAt := g.starts.Find(p.Host, p.Address, string(p.Code))
+	p.IsRecorded = !recordedAt.IsZero()
+	p.Since = selectEarlier(g.findStart(p), recordedAt)
 	p.Severity = kind.Severity
 	if g.isExpected(p, devices) {
 		p.Severity = SeverityInfo
 	}
-	p.IsSettling = kind.IsOftenBrief && g.isRecent(p.Since)
+	isOld := !p.Since.IsZero() && g.now.Sub(p.Since) >= SettlingTime
+	p.IsSettling = kind.IsOftenBrief && !p.IsRecorded && !isOld
 }
 
 func (g diagnosis) listDevices(p *Problem) []*Device {
 	devices := slices.Clone(g.devicesAt[p.Address])
 	if p.Code.Kind().isDeviceReason {
 		return slices.DeleteFunc(devices, func(d *Device) bool { return !slices.ContainsFunc(d.Reasons, p.IsSameReason) })
+	}
+	for _, m := range g.stored.Hardware.Mismatches {
+		isKeptForServer := m.Predecessor != nil && m.Address.String() == p.Address && m.Detail == p.Detail
+		if isKeptForServer {
+			devices = appendDistinct(devices, g.devicesAt[m.Predecessor.String()]...)
+		}
 	}
 	for _, burst := range g.stored.Hardware.Errors {
 		if burst.Address.String() != p.Address {
@@ -126,7 +135,7 @@ func (g diagnosis) listAffectedServers(p *Problem, devices []*Device) (servers [
 	return slices.DeleteFunc(servers, func(s AffectedServer) bool { return s.Instance == "" })
 }
 
-// findStart returns the time at which a problem began, or zero.
+// findStart returns the time at which a problem began according to the host's own rows, or zero.
 func (g diagnosis) findStart(p *Problem) time.Time {
 	switch p.Code {
 	case CodeStale, CodeReportOverdue:
@@ -145,8 +154,12 @@ func (g diagnosis) findStart(p *Problem) time.Time {
 	return time.Time{}
 }
 
-func (g diagnosis) isRecent(since time.Time) bool {
-	return g.now.Sub(since) < SettlingTime
+// selectEarlier ignores a zero time.
+func selectEarlier(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
 }
 
 // isExpected reports whether a problem follows from a drain, from ordinary use or from work in progress.

@@ -17,7 +17,7 @@ var kinds = []Kind{
 		Code: "name_disputed", Severity: SeverityCritical,
 		Meaning:  "two machines have acted under the host's name, so all its devices are withheld",
 		Remedy:   "stop the wrong machine's agent, and run `host hand-over`",
-		Explains: slices.Concat(stoppedWork, []Code{"address_changed"}),
+		Explains: slices.Concat(stoppedWork, []Code{"address_changed", "report_overdue", "stale"}),
 	},
 	{
 		Code: "report_overdue", Severity: SeverityCritical, Alert: "CyborgHostsLate",
@@ -252,7 +252,7 @@ var kinds = []Kind{
 		Explains: []Code{"erase_waiting"},
 	},
 
-	// The problems of cleanups and other operations.
+	// The problems of cleanups, operations and publication.
 	{
 		Code: "erase_failed", Severity: SeverityWarning, isDeviceReason: true,
 		Meaning:  "the erase of a drive or the cleanup of a card has failed, and the device is quarantined",
@@ -271,6 +271,12 @@ var kinds = []Kind{
 		Remedy:  "start the agent, or run `operation release`",
 	},
 	{
+		Code: "drive", Severity: SeverityWarning, Alert: "CyborgDriveNeedsOperator",
+		Meaning:  "the agent refuses a drive, or its erase waits or has stalled (`host show` only)",
+		Remedy:   "remove the cause, exclude the drive, or run `cyborg-agent nvme adopt`",
+		Explains: []Code{"erase_overdue"},
+	},
+	{
 		Code: "erase_overdue", Severity: SeverityWarning, Alert: "CyborgEraseOverdue",
 		Meaning: "a cleanup has been pending for over an hour, and does not wait for another card's command",
 		Remedy:  "start the agent",
@@ -280,13 +286,6 @@ var kinds = []Kind{
 		Meaning:  "the device is not published to Placement, and no cause is recorded",
 		Remedy:   "wait for the next report, or start the agent",
 		Explains: []Code{"placement_mismatch"},
-	},
-
-	// The problems that the database does not show.
-	{
-		Code: "drive", Severity: SeverityWarning, Alert: "CyborgDriveNeedsOperator",
-		Meaning: "the agent refuses a drive, or its erase waits or has stalled (`host show` only)",
-		Remedy:  "remove the cause, exclude the drive, or run `cyborg-agent nvme adopt`",
 	},
 	{
 		Code: "placement_mismatch", Severity: SeverityInfo,

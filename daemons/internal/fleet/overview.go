@@ -60,12 +60,17 @@ func (r *Reader) readSnapshot(ctx context.Context, q store.FleetQuery) (*snapsho
 	if err != nil {
 		return nil, fmt.Errorf("read devices: %w", err)
 	}
-	return &snapshot{Fleet: rows, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}, nil
+	starts, err := r.Store.ReadProblemStarts(ctx, q.Host)
+	if err != nil {
+		return nil, fmt.Errorf("read the history of problems: %w", err)
+	}
+	return &snapshot{Fleet: rows, starts: starts, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}, nil
 }
 
 // snapshot holds all inputs of an overview.
 type snapshot struct {
 	*store.Fleet
+	starts store.ProblemStarts
 	models map[product]model
 	now    time.Time
 	period time.Duration
@@ -137,7 +142,7 @@ func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 			h.addProblem(d.Address, reason)
 		}
 		if reason.Code == CodeErasePending && d.Erase.IsOverdue {
-			ways := s.findSite(stored, d.Address).adviseOnIdleCleanup()
+			ways := s.findSite(stored, d.Address).adviseOnOverdueCleanup()
 			h.addProblem(d.Address, newReason(CodeEraseOverdue, "the erase has been pending for over an hour", ways))
 		}
 	}

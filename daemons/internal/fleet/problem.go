@@ -3,7 +3,10 @@ package fleet
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
 // SettlingTime is how long the problems of an ordinary build or delete can last.
@@ -18,6 +21,8 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"` // zero if unknown
 	// IsSettling means that the problem is often brief, and is not known to have lasted for [SettlingTime].
 	IsSettling bool `json:"settling,omitempty"`
+	// IsRecorded means that the history has the start of the problem.
+	IsRecorded bool `json:"-"`
 	// Card is the card of a virtual function, and otherwise equals Address.
 	Card string `json:"card,omitempty"`
 	// Devices holds the UUIDs of the stored devices at the address, and DeviceType the type of the first.
@@ -48,7 +53,7 @@ func (p Problem) Explains(other Problem) bool {
 		return true
 	}
 	sharesDevice := slices.ContainsFunc(p.Devices, func(id string) bool { return slices.Contains(other.Devices, id) })
-	isOfOtherMember := other.Code.Kind().isOfOneCard && other.Remedy != p.Remedy
+	isOfOtherMember := other.Code.Kind().isOfOneCard && !strings.Contains(p.Remedy, other.Remedy)
 	return sharesDevice && !isOfOtherMember
 }
 
@@ -102,17 +107,37 @@ func (h *Host) NeedsOperator() bool { return slices.ContainsFunc(h.Problems, Pro
 // Causes returns the root causes of all problems, the worst first.
 func (o *Overview) Causes() []Problem { return SelectCauses(o.Problems()) }
 
-// GroupByRemedy joins the problems of a host that one action ends, such as a wrong rule that selects eight cards. It keeps their order.
-func GroupByRemedy(problems []Problem) (groups [][]Problem) {
+// GroupByCause joins the problems of a host that one action ends, such as a wrong rule that selects eight cards. It keeps their order.
+func GroupByCause(problems []Problem) [][]Problem {
+	return groupProblems(problems, Problem.describeAction)
+}
+
+// GroupByRemedy is like [GroupByCause], but joins only problems that have the same alternatives.
+func GroupByRemedy(problems []Problem) [][]Problem {
+	return groupProblems(problems, func(p Problem) string { return p.Remedy })
+}
+
+// describeAction returns only the first step of a remedy that corrects an agent's configuration, because that serves all devices.
+func (p Problem) describeAction() string {
+	if len(p.Ways) == 0 {
+		return ""
+	}
+	if first := p.Ways[0].Steps[0]; first.Task == remedy.CorrectRule || first.Task == remedy.StopAgent {
+		return first.Text
+	}
+	return p.Remedy
+}
+
+func groupProblems(problems []Problem, actionOf func(Problem) string) (groups [][]Problem) {
 	type identity struct {
-		host, remedy string
+		host, action string
 		code         Code
 		severity     Severity
 		isSettling   bool
 	}
 	positions := map[identity]int{}
 	for _, p := range problems {
-		key := identity{p.Host, p.Remedy, p.Code, p.Severity, p.IsSettling}
+		key := identity{p.Host, actionOf(p), p.Code, p.Severity, p.IsSettling}
 		i, isKnown := positions[key]
 		if !isKnown {
 			i = len(groups)

@@ -48,6 +48,16 @@ func (s site) adviseOnIdleCleanup() remedy.Ways {
 	return adviseStartingAgent("which resumes the erase")
 }
 
+// adviseOnOverdueCleanup adds a way for a drive, because only its agent knows why it is withdrawn or busy.
+func (s site) adviseOnOverdueCleanup() remedy.Ways {
+	ways := s.adviseOnIdleCleanup()
+	if !s.isDrive() || s.adviseOnObstacle() != nil {
+		return ways
+	}
+	ask := remedy.Do(remedy.RemoveCause, remedy.Manage("host", "show", s.name).String()+", and remove the cause that the agent gives for the drive")
+	return append(ways, remedy.NewWay(remedy.Always, ask))
+}
+
 // adviseOnWait returns the remedy for a delayed cleanup.
 func (s site) adviseOnWait(cause waitCause) remedy.Ways {
 	if ways := s.adviseOnObstacle(); ways != nil {

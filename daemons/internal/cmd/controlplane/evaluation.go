@@ -2,18 +2,23 @@ package controlplane
 
 import (
 	"context"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // evaluation is what the job count-units remembers of its last run.
 type evaluation struct {
 	isOverdue map[string]bool // by device UUID
+	// settlingSince says when each settling problem was first seen. The keys have no Detail.
+	settlingSince map[store.Problem]time.Time
 }
 
 // evaluateFleet is the conductor's only periodic reading of the whole fleet. Calls must not overlap.
 func (p *Plane) evaluateFleet(ctx context.Context) error {
 	reader := fleet.Reader{Store: p.deps.Store, ReportPeriod: p.deps.Config.Seconds("conductor", "agent_report_period")}
+	readAt := time.Now()
 	var overview *fleet.Overview
 	err := p.metrics.countUnitsIfDue(ctx, func(ctx context.Context) (_ *fleet.Overview, err error) {
 		overview, err = reader.Overview(ctx)
@@ -23,7 +28,31 @@ func (p *Plane) evaluateFleet(ctx context.Context) error {
 		return err
 	}
 	p.reportOverdueErases(overview.Erases())
-	return nil
+	return p.deps.Store.SyncProblems(ctx, p.evaluated.selectLastingProblems(overview.Problems(), readAt), readAt)
+}
+
+// selectLastingProblems returns the problems that the history should show as open. A problem enters it as a root cause that has
+// settled, and stays until it ends, even if another one comes to explain it.
+func (e *evaluation) selectLastingProblems(problems []fleet.Problem, now time.Time) (lasting []store.Problem) {
+	settlingSince := map[store.Problem]time.Time{}
+	for _, p := range problems {
+		entry := store.Problem{Host: p.Host, Address: p.Address, Code: string(p.Code)}
+		hasSettled := true
+		if p.IsSettling {
+			since, wasSeen := e.settlingSince[entry]
+			if !wasSeen {
+				since = now
+			}
+			settlingSince[entry] = since
+			hasSettled = now.Sub(since) >= fleet.SettlingTime
+		}
+		if p.IsRecorded || (hasSettled && p.CausedBy == "") {
+			entry.Detail = p.Detail
+			lasting = append(lasting, entry)
+		}
+	}
+	e.settlingSince = settlingSince
+	return lasting
 }
 
 // reportOverdueErases logs each overdue erase once. The agent's own metrics are unavailable if its host is down.

@@ -31,7 +31,7 @@ func addProblems(add addSample, causes []fleet.Problem) {
 	for _, kind := range fleet.ListKinds() {
 		classes[problemClass{kind.Code, kind.Severity}] = problemPlaces{}
 	}
-	for _, group := range fleet.GroupByRemedy(causes) {
+	for _, group := range fleet.GroupByCause(causes) {
 		p := group[0]
 		class := problemClass{p.Code, p.Severity}
 		if classes[class] == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
 )
 
 // maxProblemsPerCode keeps a fault of the whole fleet from hiding the other problems.
@@ -30,6 +31,7 @@ type healthReport struct {
 	Hosts     int             `json:"hosts"`
 	Problems  []fleet.Problem `json:"problems"`
 	Missing   []fleet.Gap     `json:"missing"`
+	Names     names.Known     `json:"names"` // for the problems that the text shows
 
 	shown   [][]fleet.Problem  // the groups that the text shows
 	omitted map[fleet.Code]int // the number of other groups
@@ -46,6 +48,8 @@ func (s *session) showHealth(ctx context.Context) error {
 	r := healthReport{Hosts: len(o.Hosts), Problems: append([]fleet.Problem{}, o.Causes()...), Missing: o.Missing}
 	r.IsHealthy = !slices.ContainsFunc(r.Problems, fleet.Problem.NeedsOperator)
 	r.shown, r.omitted = selectShownProblems(r.Problems, s.Bool("all"))
+	servers, projects := r.listDisplayedIDs()
+	r.Names = s.lookUpNames(ctx, servers, projects)
 	if s.Format() == "json" {
 		err = cli.WriteJSON(s.Stdout, r)
 	} else {
@@ -56,6 +60,16 @@ func (s *session) showHealth(ctx context.Context) error {
 		return cli.Exit(exitFindings)
 	}
 	return err
+}
+
+func (r healthReport) listDisplayedIDs() (servers, projects []string) {
+	for _, p := range slices.Concat(r.shown...) {
+		for _, server := range p.Servers {
+			servers = append(servers, server.Instance)
+			projects = append(projects, server.Project)
+		}
+	}
+	return servers, projects
 }
 
 // selectShownProblems puts the problems that need an operator first.
@@ -70,7 +84,7 @@ func selectShownProblems(causes []fleet.Problem, showsAll bool) (shown [][]fleet
 	}
 	omitted = map[fleet.Code]int{}
 	counts := map[fleet.Code]int{}
-	for _, group := range fleet.GroupByRemedy(append(urgent, others...)) {
+	for _, group := range fleet.GroupByCause(append(urgent, others...)) {
 		p := group[0]
 		isWanted := p.Severity != fleet.SeverityInfo && counts[p.Code] < maxProblemsPerCode
 		if isWanted || showsAll {

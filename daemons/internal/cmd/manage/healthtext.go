@@ -32,7 +32,6 @@ func (r healthReport) writeText(w io.Writer) error {
 	return err
 }
 
-// writeCause prints problems that have one remedy.
 func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
 	first := group[0]
 	subject := first.Host + " " + joinDistinct(group, func(p fleet.Problem) string { return p.Address })
@@ -43,7 +42,16 @@ func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
 		heading += "  for " + formatProblemAge(time.Since(first.Since))
 	}
 	fmt.Fprintln(b, cli.Printable(heading))
+	for _, part := range fleet.GroupByRemedy(group) {
+		r.writeAdvice(b, part)
+	}
+	writeProblemField(b, "Details:", cli.Printable(adviseOnDetails(first).String()))
+	fmt.Fprintln(b)
+}
 
+// writeAdvice prints problems that have one remedy.
+func (r healthReport) writeAdvice(b *strings.Builder, group []fleet.Problem) {
+	first := group[0]
 	hasOneDetail := !slices.ContainsFunc(group, func(p fleet.Problem) bool { return p.Detail != first.Detail })
 	var details, servers, ways []string
 	for _, p := range group {
@@ -53,20 +61,21 @@ func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
 			details = append(details, cli.Printable(strings.TrimPrefix(p.Address+": "+p.Detail, ": ")))
 		}
 		for _, server := range p.Servers {
-			servers = append(servers, "server "+cli.Printable(server.Instance))
+			servers = append(servers, "server "+r.Names.Holder(server.Instance, server.Project))
 		}
 	}
 	slices.Sort(servers)
-	conjunction := ""
+	prefix := ""
 	for _, way := range first.Ways {
-		ways = append(ways, conjunction+cli.Printable(way.String()))
-		conjunction = "or "
+		for _, line := range way.Lines() {
+			ways = append(ways, prefix+cli.Printable(line))
+			prefix = "   "
+		}
+		prefix = "or "
 	}
 	writeProblemField(b, "Cause:", details...)
 	writeProblemField(b, "Affects:", slices.Compact(servers)...)
 	writeProblemField(b, "Next:", ways...)
-	writeProblemField(b, "Details:", cli.Printable(adviseOnDetails(first).String()))
-	fmt.Fprintln(b)
 }
 
 func adviseOnDetails(p fleet.Problem) remedy.Step {
@@ -83,7 +92,7 @@ func writeProblemField(b *strings.Builder, label string, lines ...string) {
 func (r healthReport) summarize() string {
 	problems := 0
 	hosts := map[string]bool{}
-	for _, group := range fleet.GroupByRemedy(r.Problems) {
+	for _, group := range fleet.GroupByCause(r.Problems) {
 		if group[0].NeedsOperator() {
 			problems++
 			hosts[group[0].Host] = true

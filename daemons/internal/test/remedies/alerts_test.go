@@ -124,15 +124,24 @@ func expectedAlert(p fleet.Problem) alertClass {
 	return alertClass{cmp.Or(p.Code.Kind().Alert, "CyborgProblem"), p.Severity}
 }
 
+// With -short, only the first scenario of each list of codes runs.
 func TestEachCausePagesOnceUntilItsRemedyEndsItIntegration(t *testing.T) {
 	t.Parallel()
+	isCovered := map[string]bool{}
 	for _, s := range listScenarios() {
+		if testing.Short() && isCovered[s.codes] {
+			continue
+		}
+		isCovered[s.codes] = true
 		t.Run(s.codes+"/"+s.name, func(t *testing.T) {
 			runWorld(t, func(w *world) {
 				s.plant(w)
 				w.settle()
 				w.ageCleanups()
-				urgent := selectUrgent(w.ListProblems())
+				urgent := selectUrgent(w.listStoredProblems())
+				if len(urgent) == 0 { // only the agent knows a drive that it has not admitted
+					urgent = selectUrgent(w.ListProblems())
+				}
 				isNotice := s.codes == string(fleet.CodeGuest) || s.codes == string(fleet.CodeMismatch)
 				if len(urgent) != w.faults && !isNotice {
 					t.Errorf("health prints:\n%s\nwant %d problems", w.Manage("health", "--all").Stdout, w.faults)
@@ -160,7 +169,9 @@ func TestEachCausePagesOnceUntilItsRemedyEndsItIntegration(t *testing.T) {
 func TestSilentFleetPagesOnceIntegration(t *testing.T) {
 	runWorld(t, func(w *world) {
 		for _, name := range []string{"cn1", "cn2", "cn3"} {
-			w.AddHost(name, describeGPUs("")).StopAgent()
+			h := w.AddHost(name, describeGPUs(""))
+			h.StopAgent()
+			defer h.StartAgent()
 		}
 		w.Pass(7 * time.Minute)
 		w.wantHealth(3, "CRITICAL report_overdue")

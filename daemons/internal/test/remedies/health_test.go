@@ -4,15 +4,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
 // selectUrgent returns one problem for each cause that needs an operator.
 func selectUrgent(problems []fleet.Problem) (urgent []fleet.Problem) {
-	for _, group := range fleet.GroupByRemedy(fleet.SelectCauses(problems)) {
+	for _, group := range fleet.GroupByCause(fleet.SelectCauses(problems)) {
 		if group[0].NeedsOperator() {
 			urgent = append(urgent, group[0])
 		}
@@ -39,7 +40,7 @@ func (w *world) checkHealth() {
 	for _, p := range urgent {
 		wantCode = 3
 		for _, way := range p.Ways {
-			ways = append(ways, cli.Printable(way.String()))
+			ways = append(ways, way.Lines()...)
 		}
 	}
 	if shown := w.wantHealth(wantCode, ways...); len(urgent) > w.faults {
@@ -61,10 +62,14 @@ func TestDeadCardIsOneProblemAndKeepsItsEffectsInJSON(t *testing.T) {
 	runWorld(t, func(w *world) {
 		w.addHost(describeGPUs(withCleanup))
 		s := w.bootOnFirst()
+		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Name = "train-7" })
 		w.wantHealth(0, "No problem needs an operator on 1 host")
 		w.host.KillCard(first)
 		w.settle()
-		t.Log(w.wantHealth(3, "CRITICAL card_lost  cn1 "+first+"  for ", "Affects: server ", s.ID, "1 problem on 1 of 1 host"))
+		t.Log(w.wantHealth(3, "CRITICAL card_lost  cn1 "+first+"  for ", "Affects: server train-7 ("+s.ID, "1 problem on 1 of 1 host"))
+		w.NovaAPI.SetFault(testcloud.Always(testcloud.Hang))
+		w.wantHealth(3, "Affects: server "+s.ID)
+		w.NovaAPI.SetFault(nil)
 		problems := w.listStoredProblems()
 		if len(problems) != 2 || problems[0].CausedBy != fleet.CodeLost {
 			t.Errorf("the problems are %+v, want card_lost and its effect", problems)
@@ -101,6 +106,38 @@ func TestLostCardAffectsTheServersOfAllItsVirtualFunctions(t *testing.T) {
 		b := w.boot(w.host.Provider(otherVGPU))
 		w.refit(w.host.Hardware.Devices, "")
 		w.settle()
-		t.Log(w.wantHealth(3, "card_lost  cn1 "+second, "server "+a.ID, "server "+b.ID, "1 problem on"))
+		t.Log(w.wantHealth(3, "card_lost  cn1 "+second, a.ID, b.ID, "1 problem on"))
+	})
+}
+
+func TestTwoConductorsRecordOnlyAProblemThatLasts(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.StartConductor(testcloud.ProcessOptions{})
+		w.addHost(testcloud.Drives(first))
+		wantEvents := func(want ...store.EventKind) {
+			w.Helper()
+			history, err := w.Store.ReadHistory(w.Context(), store.HistoryQuery{Device: w.host.Provider(first).Device().UUID})
+			w.Must(err)
+			var got []store.EventKind
+			for _, e := range history.Events {
+				if e.Kind == store.EventProblemStarted || e.Kind == store.EventProblemEnded {
+					got = append(got, e.Kind)
+				}
+			}
+			if !slices.Equal(got, want) {
+				w.Errorf("the history is %+v, want the problems' events %v", history.Events, want)
+			}
+		}
+		s := w.Boot(w.host.Provider(first))
+		w.Must(s.DeleteARQs())
+		w.Pass(time.Minute)
+		w.wantHealth(0, "erase_waiting", "may end by itself")
+		wantEvents()
+		w.settle()
+		w.wantHealth(3, "erase_waiting", "for 4 min")
+		wantEvents(store.EventProblemStarted)
+		s.Delete()
+		w.settle()
+		wantEvents(store.EventProblemStarted, store.EventProblemEnded)
 	})
 }

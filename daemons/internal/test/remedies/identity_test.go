@@ -81,6 +81,7 @@ var identityScenarios = []scenario{
 		w.addHost(describeGPUs(""))
 		w.host.StopAgent()
 		w.Exec("UPDATE go_cyborg_hardware SET status = '{', has_unusable = TRUE")
+		w.faults = 2 // the stopped agent also makes the host stale
 		w.allow(remedy.StartAgent, w.host.StartAgent)
 	}},
 	{"copy is stopped", "machine_refused", func(w *world) { w.addNamesakes("x", "y") }},
