@@ -52,12 +52,32 @@ func (s Selector) collectSets(decisions []Decision, matching [][]*Rule) (sets []
 	}
 	for i := range sets {
 		set := &sets[i]
-		if problem := cmp.Or(set.Problem, s.checkMembers(set, kinds[i])); problem != "" {
+		if problem := cmp.Or(set.Problem, describeSplit(set, sets), s.checkMembers(set, kinds[i])); problem != "" {
 			set.Problem = fmt.Sprintf("the set of %s (%s) is not offered: %s", set.Name, set.formatAddresses(), problem)
 		}
 		slices.SortStableFunc(set.Members, compareMembers)
 	}
 	return sets
+}
+
+// describeSplit explains an incomplete set whose other members seem to be in a second incomplete set, because their rules
+// disagree. It returns "" if there is no such set.
+func describeSplit(set *Set, all []Set) string {
+	for _, other := range all {
+		isOtherKind := other.Name == set.Name && other.ResourceClass != set.ResourceClass // the class includes the size
+		areIncomplete := len(set.Members) < set.Size && len(other.Members) < other.Size
+		fitTogether := len(set.Members)+len(other.Members) <= max(set.Size, other.Size)
+		if !isOtherKind || !areIncomplete || !fitTogether {
+			continue
+		}
+		key := keyResourceClass
+		if other.Size != set.Size {
+			key = keySetSize
+		}
+		return fmt.Sprintf("it has only %d of %d functions; a different %s puts %s into another set; if they belong together, give their rules the same %[3]s",
+			len(set.Members), set.Size, key, other.formatAddresses())
+	}
+	return ""
 }
 
 // checkMembers returns the reason why a set cannot be assigned, or "".

@@ -84,6 +84,28 @@ func TestRulesGroupFunctionsIntoSets(t *testing.T) {
 			rules: `[{"address": {"bus": "[12]b"}, "set": "numa", "set_size": 2, "resource_class": "x"}, {"address": {"bus": "[34]b"}, "set": "numa", "set_size": 2}]`,
 			want:  []string{"NUMA node 0 CUSTOM_X_SET_2 1b 2b", "NUMA node 0 CUSTOM_PCI_SET_2 3b 4b"},
 		},
+		"split by its classes": {
+			rules: `[{"address": "1b:", "set": "host", "set_size": 2, "resource_class": "x"}, {"address": "2b:", "set": "host", "set_size": 2}]`,
+			want: []string{
+				"the host CUSTOM_X_SET_2 1b: it has only 1 of 2 functions; a different resource_class puts 0000:2b:00.0 into another set; " +
+					"if they belong together, give their rules the same resource_class",
+				"the host CUSTOM_PCI_SET_2 2b: it has only 1 of 2 functions; a different resource_class puts 0000:1b:00.0 into another set; " +
+					"if they belong together, give their rules the same resource_class",
+			},
+		},
+		"split by its sizes": {
+			rules: `[{"address": "1b:", "set": "host", "set_size": 2}, {"address": "2b:", "set": "host", "set_size": 3}]`,
+			want: []string{
+				"the host CUSTOM_PCI_SET_2 1b: it has only 1 of 2 functions; a different set_size puts 0000:2b:00.0 into another set; " +
+					"if they belong together, give their rules the same set_size",
+				"the host CUSTOM_PCI_SET_3 2b: it has only 1 of 3 functions; a different set_size puts 0000:1b:00.0 into another set; " +
+					"if they belong together, give their rules the same set_size",
+			},
+		},
+		"two classes that each lack a card": {
+			rules: `[{"address": {"bus": "[12]b"}, "set": "host", "set_size": 3, "resource_class": "x"}, {"address": {"bus": "[34]b"}, "set": "host", "set_size": 3}]`,
+			want:  []string{"the host CUSTOM_X_SET_3 1b 2b: it has only 2 of 3 functions", "the host CUSTOM_PCI_SET_3 3b 4b: it has only 2 of 3 functions"},
+		},
 		"an excluded member": {
 			rules: `{"product_id": "20b5", "set": "numa", "set_size": 4}`, excluded: []string{"0000:1b:00.0"},
 			want: []string{"NUMA node 0 CUSTOM_PCI_SET_4 2b 3b 4b: it has only 3 of 4 functions", "NUMA node 1 CUSTOM_PCI_SET_4 5b 6b 7b 8b"},

@@ -57,7 +57,8 @@ func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 	}
 	uses, owners := listUses(reported)
 	warnings = slices.Concat(warnings, checkTopology(present, uses, owners), c.checkFunctions(present, owners), c.checkVGPUs(present, uses, owners),
-		c.checkHostUses(uses), checkSharedGroups(present, uses), checkNova(c.Options.NovaFiles, present, uses), c.checkIgnoredRules(present, reported))
+		c.checkHostUses(uses), checkSharedGroups(present, uses, findSetNames(reported[pcidriver.Name])),
+		checkNova(c.Options.NovaFiles, present, uses), c.checkIgnoredRules(present, reported))
 	for _, w := range pci.NewWarnings(warnings, c.last) {
 		c.Host.Logger.Warn(w.Message, "where", w.Where, "code", string(w.Code))
 	}

@@ -2,8 +2,11 @@ package drivers
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -34,8 +37,8 @@ func (c *HostCheck) checkHostUses(uses []pci.Use) (warnings []pci.Warning) {
 }
 
 // checkSharedGroups warns of IOMMU groups that hold several cards. The functions of one card, such as a GPU and its audio
-// controller, usually share a group.
-func checkSharedGroups(present []pci.Device, uses []pci.Use) (warnings []pci.Warning) {
+// controller, usually share a group. So may the members of one set, because they go to the same guest.
+func checkSharedGroups(present []pci.Device, uses []pci.Use, setNames map[pci.Address]string) (warnings []pci.Warning) {
 	isAssigned := map[pci.Address]bool{}
 	for _, use := range uses {
 		isAssigned[use.Address] = !use.Mediated
@@ -62,11 +65,38 @@ func checkSharedGroups(present []pci.Device, uses []pci.Use) (warnings []pci.War
 			addresses = append(addresses, d.Address.String())
 			cards[card] = true
 		}
-		if len(cards) > 1 {
+		if len(cards) > 1 && !isWithinOneSet(members[group], setNames) {
 			warnings = append(warnings, pci.Warning{Code: warnSharedGroup, Where: addresses[0], Message: fmt.Sprintf(
 				"%s share IOMMU group %d, so only one guest at a time can use them; enable ACS in the firmware, or use other slots",
 				strings.Join(addresses, ", "), group)})
 		}
 	}
 	return warnings
+}
+
+func isWithinOneSet(functions []pci.Device, setNames map[pci.Address]string) bool {
+	name := setNames[functions[0].Address]
+	isOutside := func(d pci.Device) bool { return setNames[d.Address] != name }
+	return name != "" && !slices.ContainsFunc(functions, isOutside)
+}
+
+// findSetNames returns the name of its set's deployable for each reported member.
+func findSetNames(reported []*cyborg.DriverDevice) map[pci.Address]string {
+	names := map[pci.Address]string{}
+	for _, d := range reported {
+		if d == nil {
+			continue
+		}
+		for _, p := range d.DeployableList.Value() {
+			if p.DriverName.Value() != pci.SetDriverName {
+				continue
+			}
+			for _, h := range p.AttachHandleList.Value() {
+				if use, ok := arq.UseOf(arq.HandlePCI, h.AttachInfo.Value(), ""); ok {
+					names[use.Address] = p.Name.Value()
+				}
+			}
+		}
+	}
+	return names
 }
