@@ -15,6 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/internal/wake"
 	"github.com/go-cyborg/cyborg/ovo"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -25,6 +26,10 @@ type Requests interface {
 	CreateARQs(ctx context.Context, requests []arq.New) ([]arq.Request, error)
 	// Requests returns the requests that match a filter, in id order.
 	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
+	// LowestAddresses returns the lowest PCI address of each provider that has PCI functions.
+	LowestAddresses(ctx context.Context, providers []string) (map[string]pci.Address, error)
+	// OrderNewRequests makes listings return requests that were never bound in the given order.
+	OrderNewRequests(ctx context.Context, uuids []string) error
 	// Begin allocates a handle and moves a request to Bound, or to BindStarted if it needs a host operation. If the
 	// request cannot be bound, Begin stores it as BindFailed and returns the reason.
 	Begin(ctx context.Context, b arq.Bind) (arq.Request, error)

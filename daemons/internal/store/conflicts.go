@@ -25,7 +25,7 @@ func (t *tx) readUsage(ctx context.Context, host string) (*Host, *reconcile.Usag
 
 // findCompatibleHandles locks the host against other binds and returns the free handles of a deployable that an
 // instance can use without a conflict. If there are none, refused gives the reason. The handles and refused are both
-// nil if no PCI topology is stored for the host.
+// nil if no PCI topology is stored for the host. Of a set, it returns only the next member.
 func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable int64, instance string) (ids []int64, refused, err error) {
 	if found, err := t.lockTopology(ctx, host); !found {
 		return nil, nil, err
@@ -41,6 +41,7 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 	for _, d := range h.Devices {
 		if i := slices.IndexFunc(d.Deployables, func(p reconcile.Deployable) bool { return p.ID == deployable }); i >= 0 {
 			ids, reason = usage.ChooseHandles(&d.Deployables[i], instance)
+			ids = narrowToNextHandle(&d.Deployables[i], ids)
 		}
 	}
 	if len(ids) == 0 {

@@ -100,6 +100,7 @@ func (t *tx) replaceDevice(ctx context.Context, r Replacement) (out Restored, er
 		}
 		out.Released = append(out.Released, released)
 	}
+	sortByFormerAddress(out.Released)
 	for _, released := range out.Released {
 		if err := t.bindReplacement(ctx, released.Before, r.Provider); err != nil {
 			return out, err
