@@ -32,7 +32,7 @@ func (m *Manager) reportRefusedBind(ctx context.Context, b arq.Bind, cause error
 func (m *Manager) reportRefusedCall(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs, cause error) {
 	if i := slices.IndexFunc(a.Patches, func(p cyborgrpc.ARQPatch) bool { return p.Binds() }); i >= 0 {
 		id := a.Patches[i].UUID
-		m.reportRefusedBind(ctx, newBind(id, a.ValidFields[id]), cause)
+		m.reportRefusedBind(ctx, describeBindTarget(id, a.ValidFields[id]), cause)
 	}
 }
 

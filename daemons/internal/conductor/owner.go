@@ -28,7 +28,7 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 			continue
 		}
 		f := a.ValidFields[patch.UUID]
-		b := newBind(patch.UUID, f)
+		b := describeBindTarget(patch.UUID, f)
 		if _, asked := projects[b.InstanceUUID]; !asked && m.cfg.Instances != nil && b.InstanceUUID != "" {
 			projects[b.InstanceUUID] = m.cfg.Instances.Project(ctx, strings.ToLower(b.InstanceUUID))
 		}
@@ -48,8 +48,8 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 	return binds, nil
 }
 
-// newBind returns a bind without its owner.
-func newBind(id string, f cyborgrpc.ARQFields) arq.Bind {
+// describeBindTarget returns a bind without its owner.
+func describeBindTarget(id string, f cyborgrpc.ARQFields) arq.Bind {
 	return arq.Bind{UUID: id, Hostname: deref(f.Hostname), DeviceRPUUID: deref(f.DeviceRPUUID), InstanceUUID: deref(f.InstanceUUID)}
 }
 
