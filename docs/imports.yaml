@@ -267,6 +267,7 @@ packages:
   daemons/internal/drivers/pciids: [pci, pci/pciids]
   # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
   daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
+    daemons/internal/openstack/nova,
     daemons/internal/protection, daemons/internal/remedy, daemons/internal/shellword, daemons/internal/store, internal/erasepolicy,
     internal/spelling, pci, reconcile, reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.

@@ -86,7 +86,7 @@ func (c *call) listRequests() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if state != "" && slices.ContainsFunc(rows, func(r arq.Request) bool { return !isResolved(r.State) }) {
+	if state != "" && slices.ContainsFunc(rows, func(r arq.Request) bool { return !r.State.Resolved() }) {
 		return http.StatusLocked, nil, nil
 	}
 	c.watchManaged(rows)
@@ -110,13 +110,8 @@ func (c *call) requestListing(onlyResolved bool) streamer {
 	return listing[arq.Request, arq.View]{
 		name: "arqs", view: c.requestView, omitInvalid: true,
 		pages: &fullPager[arq.Request]{read: read, id: func(r arq.Request) int64 { return r.ID }},
-		keep:  func(r arq.Request) bool { return !onlyResolved || isResolved(r.State) },
+		keep:  func(r arq.Request) bool { return !onlyResolved || r.State.Resolved() },
 	}
-}
-
-// isResolved reports whether the bind has finished, successfully or not.
-func isResolved(s arq.State) bool {
-	return s == arq.Bound || s == arq.BindFailed || s == arq.Deleting
 }
 
 func (c *call) showRequest() (int, any, error) {

@@ -192,7 +192,7 @@ func (t *tx) readWithholdings(ctx context.Context, f *Fleet, q FleetQuery) (err 
 
 // readErases is separate from readDevices, because times are costly to parse and few devices need them.
 func (t *tx) readErases(ctx context.Context, f *Fleet, q FleetQuery) error {
-	var device, reason string
+	var device string
 	var created, updated *time.Time
 	f.ChangedAt, f.EraseWaits = map[string]time.Time{}, map[string]string{}
 	clause, args := q.filter("d.hostname")
@@ -202,6 +202,26 @@ func (t *tx) readErases(ctx context.Context, f *Fleet, q FleetQuery) error {
 	if err != nil || !f.HasExtensions {
 		return err
 	}
-	return t.scanRows(ctx, []any{&device, &reason}, func() { f.EraseWaits[device] = reason },
-		"SELECT device_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''")
+	return t.readEraseWaits(ctx, f)
+}
+
+func (t *tx) readEraseWaits(ctx context.Context, f *Fleet) (err error) {
+	const query = "SELECT device_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''"
+	var waits []struct {
+		Device string `db:"device_uuid"`
+		Reason string `db:"reason"`
+	}
+	if f.isOneHost {
+		var devices []string
+		for _, d := range f.OnlyHost().Devices {
+			devices = append(devices, d.UUID)
+		}
+		err = selectAllIn(ctx, t, &waits, query+" AND device_uuid IN ?", devices)
+	} else {
+		err = t.selectAll(ctx, &waits, query)
+	}
+	for _, w := range waits {
+		f.EraseWaits[w.Device] = w.Reason
+	}
+	return err
 }

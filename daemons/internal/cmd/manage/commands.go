@@ -54,6 +54,7 @@ func (t Tool) RootCommand() cli.Command {
 		t.dashboardCommand(),
 		{Use: "device", Short: "Inspect and repair cards, sets and drives", Commands: []cli.Command{
 			t.deviceListCommand(),
+			t.deviceShowCommand(),
 			t.deviceDisableCommand(),
 			t.deviceEnableCommand(),
 			t.deviceCleanCommand(),
@@ -96,6 +97,9 @@ func (t Tool) RootCommand() cli.Command {
 		{Use: "provider", Short: "Manage resource providers in Placement", Commands: []cli.Command{
 			t.providerPruneCommand(),
 			t.providerSyncCommand(),
+		}},
+		{Use: "server", Short: "Find out why a server does not start or build", Commands: []cli.Command{
+			t.serverShowCommand(),
 		}},
 	}}
 }

@@ -69,13 +69,13 @@ func (s *session) resolve(ctx context.Context, words ...string) (selection, erro
 	if len(words) == 2 {
 		return s.resolveAddress(ctx, words[0], words[1])
 	}
-	id, err := uuid.Parse(words[0])
+	id, err := parseDeviceUUID(words[0])
 	if err != nil {
-		return selection{}, cli.Usagef("%q is not a UUID; name a device by its UUID, or by its host and PCI address", words[0])
+		return selection{}, err
 	}
-	d, host, err := s.store.Device(ctx, id.String())
+	d, host, err := s.store.Device(ctx, id)
 	if _, isUnknown := errors.AsType[*arq.NotFoundError](err); isUnknown {
-		return selection{}, &unknownDeviceError{id.String()}
+		return selection{}, &unknownDeviceError{id}
 	}
 	if err != nil {
 		return selection{}, err
@@ -84,10 +84,25 @@ func (s *session) resolve(ctx context.Context, words ...string) (selection, erro
 	return selection{Host: host, Devices: []reconcile.Device{d}, Record: record}, store.IgnoreNoExtensions(err)
 }
 
-func (s *session) resolveAddress(ctx context.Context, host, text string) (selection, error) {
-	var address hardware.Address
+func parseDeviceUUID(text string) (string, error) {
+	id, err := uuid.Parse(text)
+	if err != nil {
+		return "", cli.Usagef("%q is not a UUID; name a device by its UUID, or by its host and PCI address", text)
+	}
+	return id.String(), nil
+}
+
+func parseAddressArgument(text string) (address hardware.Address, _ error) {
 	if err := address.UnmarshalText([]byte(text)); err != nil {
-		return selection{}, cli.Usagef("%v", err)
+		return address, cli.Usagef("%v", err)
+	}
+	return address, nil
+}
+
+func (s *session) resolveAddress(ctx context.Context, host, text string) (selection, error) {
+	address, err := parseAddressArgument(text)
+	if err != nil {
+		return selection{}, err
 	}
 	inventory, err := s.store.Inventory(ctx, host)
 	if err != nil {

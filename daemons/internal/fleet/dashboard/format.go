@@ -24,11 +24,12 @@ func templateFuncs() template.FuncMap {
 		"cards": func(d fleet.Device) []fleet.Device {
 			return slices.Repeat([]fleet.Device{d}, min(d.CountCards(), previewCells))
 		},
-		"holders":   listHolders,
-		"since":     func(t time.Time) string { return formatDuration(time.Since(t)) },
-		"seconds":   func(n int) string { return formatDuration(time.Duration(n) * time.Second) },
-		"timestamp": func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
-		"percent":   func(fraction float64) int { return int(100 * fraction) },
+		"eventClass": classifyEvent,
+		"holders":    listHolders,
+		"since":      func(t time.Time) string { return formatDuration(time.Since(t)) },
+		"seconds":    func(n int) string { return formatDuration(time.Duration(n) * time.Second) },
+		"timestamp":  func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
+		"percent":    func(fraction float64) int { return int(100 * fraction) },
 	}
 }
 

@@ -65,7 +65,7 @@ func New(reader *fleet.Reader, archive erasure.Archive, log *slog.Logger) (http.
 	for name, load := range map[string]loader{ // names are query parameters, because a path cannot hold a name such as ".."
 		"capacity": s.withOverview(buildCapacity), "hosts": s.withOverview(buildHosts), "problems": s.withOverview(buildProblems),
 		"host": s.loadHost, "erases": s.loadErases, "search": s.loadSearch, "profiles": s.loadProfiles, "profile": s.loadProfile,
-		"certificates": s.loadRecords, "certificate": s.loadCertificates,
+		"certificates": s.loadRecords, "certificate": s.loadCertificates, "device": s.loadDevice,
 	} {
 		mux.Handle("GET /"+name, s.handlePage(name, load))
 	}

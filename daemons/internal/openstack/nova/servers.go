@@ -34,6 +34,7 @@ type Server struct {
 	VolumeBacked          bool
 	LaunchedAt            time.Time // end of the last spawn; zero before the first
 	PowerState            PowerState
+	Fault                 string // why the server is in ERROR
 }
 
 // PowerState is the state in which Nova last saw a server's guest.
@@ -61,6 +62,11 @@ type serverBody struct {
 	Flavor    Flavor          `json:"flavor"`
 	Launched  string          `json:"OS-SRV-USG:launched_at"`
 	Image     json.RawMessage `json:"image"` // "" for a server that boots from a volume
+	Fault     faultBody       `json:"fault"`
+}
+
+type faultBody struct {
+	Message string `json:"message"`
 }
 
 // Server reads a server with one request. It returns [ErrNotFound], [ErrForbidden], or another error if Nova or the
@@ -88,7 +94,7 @@ func (b serverBody) decode() (Server, error) {
 	}
 	s := Server{
 		ID: b.ID, ProjectID: b.ProjectID, UserID: b.UserID, Status: b.Status, Task: b.Task, Node: b.Node,
-		Flavor: b.Flavor, VolumeBacked: string(b.Image) == `""`, LaunchedAt: parseTime(b.Launched), PowerState: b.Power,
+		Flavor: b.Flavor, VolumeBacked: string(b.Image) == `""`, LaunchedAt: parseTime(b.Launched), PowerState: b.Power, Fault: b.Fault.Message,
 	}
 	if err := json.Unmarshal(b.Host, &s.Host); err != nil {
 		return Server{}, fmt.Errorf("read the host of server %s: %w", id, err)

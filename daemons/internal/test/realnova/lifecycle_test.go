@@ -19,6 +19,7 @@ func testCreateAndDelete(c cloud) {
 	var s *server
 	c.expectCalls("profile create bind get", func() { s = c.create(alice, "mixed", c.cn1) })
 	c.verify()
+	c.checkNames(s)
 
 	data := s.data
 	c.expectCalls("delete", func() {
@@ -31,7 +32,7 @@ func testCreateAndDelete(c cloud) {
 	report("the drive was erased %.1f s after its allocation was removed", time.Since(removed).Seconds())
 	c.verify()
 	c.eventually("the erase has a certificate for the tenant", func() error {
-		code, output := c.runCommand(manage.Tool{}.Main, "cyborg.conf", "nvme", "certificate", "--instance", s.id, "--json")
+		code, output := c.runCommand(manage.Tool{}.Main, "cyborg.conf", "nvme", "certificate", "--instance", unusualName, "--json")
 		return errorUnless(code == 0 && strings.Contains(output, c.projects[alice]), "exit code %d: %s", code, output)
 	})
 }
@@ -53,6 +54,7 @@ func testRefusedBind(c cloud) {
 		testutil.Must(c.T, compareLists("ARQs", c.column(arqDevices), nil))
 		testutil.Must(c.T, compareLists("handles in use", c.column("SELECT uuid FROM attach_handles WHERE in_use"), nil))
 		testutil.Must(c.T, compareLists("reserved devices", c.inventories("reserved > 0"), nil))
+		c.awaitOutput([]string{"server", "show", s.id}, "ERROR", "fault ", "its last bind failed", "cause: ")
 	})
 	c.startConductor("")
 	c.startAPI("")

@@ -170,6 +170,9 @@ func (s *NovaServer) view() object {
 	if !s.HidesHost {
 		view["OS-EXT-SRV-ATTR:host"], view["OS-EXT-SRV-ATTR:hypervisor_hostname"] = nullIfEmpty(s.Host), nullIfEmpty(s.Node)
 	}
+	if s.Fault != "" {
+		view["fault"] = object{"message": s.Fault}
+	}
 	if s.VolumeBacked {
 		view["image"] = ""
 	}

@@ -29,6 +29,7 @@ func TestDashboardBrowserIntegration(t *testing.T) {
 			b.checkLayout(page)
 		}
 	})
+	run("card", checkCardPage)
 	run("search", checkSearch)
 	run("escaping", func(b *browser) { checkEscaping(b, database) })
 }
@@ -36,10 +37,11 @@ func TestDashboardBrowserIntegration(t *testing.T) {
 func checkNavigation(b *browser) {
 	for _, step := range []struct{ page, link, text string }{
 		{"overview", ".brand", "H100"},
-		{"host-nvme", "a.cell.error", "cyborg-manage device clean"},
+		{"host-nvme", ".hosts [href$=nvme-02]", "cyborg-manage device clean"},
+		{"device-drive", "td [href^='/device']", "SIM-NVME-02-0"},
 		{"erases", "header [href='/erases']", "%"},
 		{"hosts", "header [href='/hosts']", "gpu-08"},
-		{"host-vgpu", "a.cell.partial", "Placement: 4 total, 3 allocated"},
+		{"host-vgpu", "[href$=vdi-01]", "Placement: 4 total, 3 allocated"},
 		{"problems", "header [href='/problems']", "cyborg-manage host forget gpu-06"},
 		{"host-stale", "[href$=gpu-06]", "Missing drive status"},
 		{"certificates", "header [href='/certificates']", "SIM-NVME-01-0"},
@@ -53,6 +55,20 @@ func checkNavigation(b *browser) {
 	b.follow("[href$=isolate]", "group_policy=isolate")
 }
 
+func checkCardPage(b *browser) {
+	b.follow("a.cell.error", "SIM-GPU-08-2", "uncorrectable ECC error", "reset by hand", failedServer, "cyborg-manage device clean")
+	if slot := b.readText("[data-label=Slot]"); slot != "3" {
+		b.t.Errorf("the slot is %q, want 3", slot)
+	}
+	b.checkLayout("device")
+	b.follow(".heading a", "Agent")
+	b.follow(".rows [href*='1b']", "SIM-SPARE-1", "Earlier at", "SIM-GPU-08-0")
+	b.checkLayout("device-replaced")
+	b.follow(".brand")
+	b.follow("a.cell[title^=set]", "SIM-GPU-05-0", "SIM-GPU-05-3")
+	b.checkLayout("device-set")
+}
+
 func (b *browser) search(query string, texts ...string) {
 	b.t.Helper()
 	b.actOn("[name=q]", "clear", jsonObject{})
@@ -63,7 +79,7 @@ func (b *browser) search(query string, texts ...string) {
 func checkSearch(b *browser) {
 	b.search("GPU-07", "Hosts (1)")
 	b.follow(".hosts a", "L40S")
-	b.search(b.readText("a.id"), "Devices (1)", "gpu-07 0000:1b:00.0") // by instance
+	b.search(b.readText(".holder a.id"), "Devices (1)", "gpu-07 0000:1b:00.0") // by instance
 	b.search("8b:00", "Devices (5)")
 	b.checkLayout("search")
 	b.search("SIM-NVME-02-2", "Erase records")
@@ -102,4 +118,13 @@ func checkEscaping(b *browser, database string) {
 	checkIsText("search")
 	b.follow("[href*='attempt=']", "Serial number", markup)
 	checkIsText("certificate")
+
+	inventory, err := db.Inventory(ctx, "gpu-01")
+	testutil.Must(b.t, err)
+	device := inventory.Devices[0].UUID
+	_, err = db.SetDeviceStatusAudited(ctx, store.AuditEntry{ID: device, Actor: markup, Action: store.ActionDisable, Subject: device, Detail: markup})
+	testutil.Must(b.t, err)
+	b.search(device, "Devices (1)")
+	b.follow("td [href^='/device']", "by "+markup)
+	checkIsText("device")
 }

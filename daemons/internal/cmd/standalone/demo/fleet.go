@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
-	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
@@ -46,12 +44,12 @@ func (s *simulation) startFleet(ctx context.Context, hosts []fleetHost) error {
 	setup, settingUp := errgroup.WithContext(limited)
 	for _, h := range hosts {
 		setup.Go(func() error {
-			stopAgent, err := s.startAgent(ctx, h)
+			agent, err := s.startAgent(ctx, h)
 			if err == nil {
 				err = s.populateHost(settingUp, h)
 			}
 			if err == nil {
-				err = s.causeIncident(settingUp, h, stopAgent)
+				err = s.causeIncident(settingUp, h, agent)
 			}
 			if err != nil {
 				return fmt.Errorf("host %s: %w", h.name, err)
@@ -65,9 +63,16 @@ func (s *simulation) startFleet(ctx context.Context, hosts []fleetHost) error {
 	return setup.Wait()
 }
 
+// runningAgent is the agent of a simulated host.
+type runningAgent struct {
+	stop    func()
+	cleanup simulatedCleanup
+}
+
 // startAgent returns after the agent's first report.
-func (s *simulation) startAgent(ctx context.Context, h fleetHost) (stop func(), err error) {
-	cfg, err := h.buildMachine(filepath.Join(s.dir, h.name))
+func (s *simulation) startAgent(ctx context.Context, h fleetHost) (*runningAgent, error) {
+	agent := &runningAgent{}
+	cfg, err := h.buildMachine(filepath.Join(s.dir, h.name), &agent.cleanup)
 	if err != nil {
 		return nil, err
 	}
@@ -76,36 +81,16 @@ func (s *simulation) startAgent(ctx context.Context, h fleetHost) (stop func(), 
 	switch {
 	case h.incident == agentStops:
 		cfg.Interval = time.Hour // a report in flight would revive the host
-	case h.incident == cardDisappears, h.hasDrives():
+	case h.incident == cardDisappears, h.incident == cardsWearOut, h.hasDrives():
 		cfg.Interval = reportInterval
 	}
-	ctx, stop = context.WithCancel(ctx)
+	ctx, agent.stop = context.WithCancel(ctx)
 	s.group.Go(func() error { return s.services.RunAgent(ctx, cfg) })
 	select {
 	case <-ready:
 	case <-ctx.Done():
 	}
-	return stop, ctx.Err()
-}
-
-func (s *simulation) causeIncident(ctx context.Context, h fleetHost, stopAgent func()) error {
-	switch h.incident {
-	case agentStops:
-		stopAgent()
-		return pollUntil(ctx, func() (bool, error) { return s.Store.MarkStale(ctx, h.name, 0) }) // the monitor would take five minutes
-	case hostIsDrained:
-		if err := s.Store.DrainHost(ctx, h.name, "firmware update"); err != nil {
-			return err
-		}
-		_, err := s.services.Capacity().SyncHost(ctx, h.name, capacity.Options{Changed: capacity.Suspended})
-		return err
-	case cardDisappears:
-		if err := os.RemoveAll(filepath.Join(s.dir, h.name, "sys", slotPath(0))); err != nil {
-			return err
-		}
-		return s.waitForDevice(ctx, h, 0, func(d fleet.Device) bool { return len(d.Reasons) > 0 && d.Health == fleet.HealthLost })
-	}
-	return nil
+	return agent, ctx.Err()
 }
 
 func (s *simulation) waitForDevice(ctx context.Context, h fleetHost, slot int, isReady func(fleet.Device) bool) error {

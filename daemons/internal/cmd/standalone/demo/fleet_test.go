@@ -59,6 +59,9 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	words := strings.Fields(manageLine)
 	for _, c := range [][2]string{
 		{strings.Join(words[3:], " "), "link_degraded"},
+		{"device show gpu-08 0000:3b:00.0", "reset by hand"},
+		{"device show --serial SIM-GPU-08-0", "removed"},
+		{"server show " + failedServer, "its last bind failed"},
 		{"capacity --host gpu-05", "1/2"},
 		{"host drain gpu-08", "is drained"},
 		{"device disable gpu-05 0000:5b:00.0", "false"},

@@ -88,6 +88,9 @@ func runFleet(ctx context.Context, call *cli.Call, dir string, stopTimeout time.
 	s := &simulation{Reader: services.Fleet(), services: services, api: rest{services.URL()}, dir: dir, group: group, log: cfg.Logger}
 	group.Go(func() error { return services.Run(ctx) })
 	group.Go(func() error {
+		if err := writeManageConfig(services, dir); err != nil {
+			return err
+		}
 		if err := s.startFleet(ctx, hosts); err != nil {
 			return fmt.Errorf("start the simulated fleet: %w; --debug shows the log", err)
 		}
@@ -96,16 +99,30 @@ func runFleet(ctx context.Context, call *cli.Call, dir string, stopTimeout time.
 	return waitForShutdown(ctx, group, stopTimeout)
 }
 
-// announceFleet writes a configuration for cyborg-manage, and prints the addresses of the fleet.
-func announceFleet(w io.Writer, services *standalone.Services, dir string) error {
-	database, file := "sqlite:///"+filepath.Join(dir, "cyborg.sqlite"), filepath.Join(dir, "manage.conf")
-	text := "[database]\nconnection = " + strings.ReplaceAll(database, "$", "$$") +
+func locateManageConfig(dir string) string { return filepath.Join(dir, "manage.conf") }
+
+func locateDatabase(dir string) string { return "sqlite:///" + filepath.Join(dir, "cyborg.sqlite") }
+
+// writeManageConfig sets state_path, so that no command writes to the machine's own state directory.
+func writeManageConfig(services *standalone.Services, dir string) error {
+	text := "[DEFAULT]\nstate_path = " + strings.ReplaceAll(dir, "$", "$$") +
+		"\n[database]\nconnection = " + strings.ReplaceAll(locateDatabase(dir), "$", "$$") +
 		"\n[placement]\nauth_type = none\nendpoint_override = " + services.PlacementURL() + "\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(w, "Dashboard: %s\nAPI:       %s\nDatabase:  %s\nManage:    cyborg-manage --config-file %s host list\n"+
-		"Press Ctrl-C to stop and delete the fleet.\n", services.DashboardURL(), services.URL(), database, quoteForShell(file))
+	return os.WriteFile(locateManageConfig(dir), []byte(text), 0o600)
+}
+
+// announceFleet prints the addresses of the fleet, and commands to start with.
+func announceFleet(w io.Writer, services *standalone.Services, dir string) error {
+	program := "cyborg-manage --config-file " + quoteForShell(locateManageConfig(dir))
+	_, err := fmt.Fprintln(w, strings.Join([]string{
+		"Dashboard: " + services.DashboardURL(),
+		"API:       " + services.URL(),
+		"Database:  " + locateDatabase(dir),
+		"Manage:    " + program + " health",
+		"A card:    " + program + " device show gpu-08 " + slotAddress(failingSlot),
+		"A server:  " + program + " server show " + failedServer,
+		"Press Ctrl-C to stop and delete the fleet.",
+	}, "\n"))
 	return err
 }
 

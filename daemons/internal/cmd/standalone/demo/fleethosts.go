@@ -39,6 +39,7 @@ const (
 	hostIsDrained
 	cardDisappears
 	linkNarrows
+	cardsWearOut // one card fails its cleanups, and another is replaced under its server
 )
 
 // fleetHost describes a simulated host.
@@ -61,7 +62,7 @@ func fleetHosts() []fleetHost {
 		{name: "gpu-05", hardware: hardware{"a100-x4", setClass, "20b2"}, instances: []int{1, 0, 0, 0, 0, 0, 0, 0}},
 		{name: "gpu-06", hardware: l40s, instances: []int{1, 0, 0, 0}, incident: agentStops},
 		{name: "gpu-07", hardware: l40s, instances: []int{1, 1, 0, 1}, incident: linkNarrows},
-		{name: "gpu-08", hardware: l40s, instances: []int{0, 0, 0, 0}},
+		{name: "gpu-08", hardware: hardware{"l40s-cleaned", "CUSTOM_L40S", "26b9"}, instances: []int{1, 0, 0, 0}, incident: cardsWearOut},
 		{name: "nvme-01", hardware: drive, instances: []int{0, 1, 1, 0, 0, 0}, drives: map[int]nvmesim.Config{3: {Steps: 9}, 4: {Steps: 24}}},
 		{name: "nvme-02", hardware: drive, instances: []int{0, 1, 0, 0, 1, 0}, drives: map[int]nvmesim.Config{2: {Fail: true}, 5: {Steps: 14}}},
 		{name: "vdi-01", hardware: vgpu, instances: []int{4, 3, 1, 0}},
@@ -89,6 +90,10 @@ func fleetProfiles(hosts []fleetHost) map[string]profileGroups {
 func slotAddress(slot int) string { return fmt.Sprintf("0000:%02x:00.0", 0x1b+0x10*slot) }
 
 func slotPath(slot int) string { return path.Join("bus/pci/devices", slotAddress(slot)) }
+
+func (h fleetHost) formatSerial(slot int) string {
+	return fmt.Sprintf("SIM-%s-%d", strings.ToUpper(h.name), slot)
+}
 
 func (h fleetHost) hasDrives() bool { return h.class == nvmedriver.ResourceClass }
 
@@ -119,9 +124,12 @@ func separateDriveState(o drivers.Options) drivers.Options {
 
 // buildMachine writes the host's files into dir and returns the configuration of an agent that sees only those files
 // and simulated drives.
-func (h fleetHost) buildMachine(dir string) (a standalone.AgentConfig, err error) {
+func (h fleetHost) buildMachine(dir string, cleanup *simulatedCleanup) (a standalone.AgentConfig, err error) {
 	a.Sysfs = filepath.Join(dir, "sys")
 	files := recorded.Tree{"pci.ids": {Content: []byte(fleetPCIIDs)}}
+	for slot := range h.instances { // the agent opens a card's IOMMU group before a cleanup
+		files["dev/vfio/"+strconv.Itoa(slot)] = recorded.Node{Content: []byte{}}
+	}
 	if err := files.Expand(dir); err != nil {
 		return a, err
 	}
@@ -137,6 +145,7 @@ func (h fleetHost) buildMachine(dir string) (a standalone.AgentConfig, err error
 	a.Host = func(host drivers.Host) drivers.Host {
 		host.PCI, host.Drives = cards.TreeWithDrives{Tree: host.PCI, Drives: drives}, drives
 		host.Names, host.Machine = pciids.Files{filepath.Join(dir, "pci.ids")}, h.name
+		host.RunCleanup = cleanup.run
 		return host
 	}
 	a.Config, err = loadAgentConfig(dir, h.name, h.formatConfig(dir))
@@ -146,7 +155,7 @@ func (h fleetHost) buildMachine(dir string) (a standalone.AgentConfig, err error
 func (h fleetHost) plugDrives(drives *simhost.Host) error {
 	for slot := range h.instances {
 		c := h.drives[slot]
-		c.Model, c.Serial, c.SanitizeBlock = "Simulated NVMe SSD", fmt.Sprintf("SIM-%s-%d", strings.ToUpper(h.name), slot), true
+		c.Model, c.Serial, c.SanitizeBlock = "Simulated NVMe SSD", h.formatSerial(slot), true
 		if err := drives.Plug(slotAddress(slot), c); err != nil {
 			return err
 		}
@@ -170,7 +179,8 @@ func (h fleetHost) writeCards(sysfs string) error {
 			table.WriteString("0000:2a:01.0  8086  347a  0604  pcieport  0  width=4/16\n")
 			link = " port=0000:2a:01.0 width=4/16"
 		}
-		fmt.Fprintf(&table, "%s  10de  %s  0302  %s  %d  iommu=%d%s\n", slotAddress(slot), h.productID, driver, slot/setSize, slot, link)
+		fmt.Fprintf(&table, "%s  10de  %s  0302  %s  %d  iommu=%d slot=%d serial=%s%s\n",
+			slotAddress(slot), h.productID, driver, slot/setSize, slot, slot+1, h.formatSerial(slot), link)
 	}
 	return errors.Join(writeDevices(sysfs, table.String()), mdevTypes.Expand(sysfs))
 }
@@ -191,6 +201,10 @@ func (h fleetHost) formatConfig(dir string) string {
 	if h.hasSets() {
 		const rule = `{"vendor_id": "10de", "product_id": %q, "resource_class": "a100", "set": "numa", "set_size": %d}`
 		return text + "enabled_drivers = pci_driver\n[pci]\ndevice_spec = " + fmt.Sprintf(rule, h.productID, setSize) + "\n"
+	}
+	if h.incident == cardsWearOut {
+		const rule = `{"vendor_id": "10de", "resource_class": "l40s", "cleanup_command": ["/bin/sh"]}` // see simulatedCleanup
+		return text + "enabled_drivers = pci_driver\n[pci]\ndevice_spec = " + rule + "\n"
 	}
 	text += "enabled_drivers = nvidia_gpu_driver\n"
 	if h.class != "VGPU" {

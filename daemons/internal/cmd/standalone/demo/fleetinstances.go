@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
+
+var errBindFailed = errors.New("the bind failed")
 
 func isSchedulable(d fleet.Device) bool {
 	return d.Units.Free > 0 && d.Providers[0].Placement != nil && d.Providers[0].Placement.Free > 0
@@ -36,7 +39,7 @@ func (s *simulation) populateHost(ctx context.Context, h fleetHost) error {
 			return err
 		}
 	}
-	if err := s.useDrive(ctx, h, 0); err != nil {
+	if err := s.useDevice(ctx, h, 0); err != nil {
 		return err
 	}
 	return s.waitForDevice(ctx, h, 0, isSchedulable)
@@ -48,16 +51,25 @@ func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) 
 		return "", fmt.Errorf("wait for device %s: %w", slotAddress(slot), err)
 	}
 	instance, provider := uuid.NewString(), reconcile.ProviderUUID(h.providerName(slot))
-	project := uuid.NewSHA1(uuid.Nil, []byte(h.profile)).String()
+	project := h.projectID()
 	if err := s.Placement.SetAllocations(ctx, instance, placement.Allocations{
 		ProjectID: project, UserID: project, Providers: map[string]placement.Resources{provider: {h.class: h.amount()}},
 	}); err != nil {
 		return "", err
 	}
+	return instance, s.bindInstance(ctx, h, slot, instance)
+}
+
+func (h fleetHost) projectID() string { return uuid.NewSHA1(uuid.Nil, []byte(h.profile)).String() }
+
+// bindInstance creates and binds the ARQs of an instance, and waits for the result.
+func (s *simulation) bindInstance(ctx context.Context, h fleetHost, slot int, instance string) error {
 	requests, err := s.api.createRequests(ctx, h.profile)
 	if err != nil {
-		return "", err
+		return err
 	}
+	provider := reconcile.ProviderUUID(h.providerName(slot))
+	project := h.projectID()
 	var patch []map[string]string
 	for path, value := range map[string]string{"/hostname": h.name, "/device_rp_uuid": provider, "/instance_uuid": instance, "/project_id": project} {
 		patch = append(patch, map[string]string{"op": "add", "path": path, "value": value})
@@ -68,13 +80,13 @@ func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) 
 	}
 	if _, err := s.api.want(ctx, http.StatusAccepted, http.MethodPatch, "/v2/accelerator_requests", patches,
 		"OpenStack-API-Version", "accelerator 2.1"); err != nil {
-		return "", err
+		return fmt.Errorf("%w: %w", errBindFailed, err)
 	}
-	return instance, pollUntil(ctx, func() (bool, error) {
+	return pollUntil(ctx, func() (bool, error) {
 		for _, request := range requests {
 			q, err := s.Store.Request(ctx, request.UUID)
 			if q.State == "BindFailed" {
-				return false, fmt.Errorf("cannot bind device %s", slotAddress(slot))
+				return false, fmt.Errorf("device %s: %w", slotAddress(slot), errBindFailed)
 			}
 			if err != nil || q.State != "Bound" {
 				return false, err
@@ -84,8 +96,8 @@ func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) 
 	})
 }
 
-// useDrive creates and deletes an instance, which starts an erase.
-func (s *simulation) useDrive(ctx context.Context, h fleetHost, slot int) error {
+// useDevice creates and deletes an instance, which starts a cleanup.
+func (s *simulation) useDevice(ctx context.Context, h fleetHost, slot int) error {
 	instance, err := s.createInstance(ctx, h, slot)
 	if err != nil {
 		return err
@@ -101,7 +113,7 @@ func (s *simulation) useDrive(ctx context.Context, h fleetHost, slot int) error 
 // not end the demo, because the user can cause one through the API.
 func (s *simulation) keepErasing(ctx context.Context, h fleetHost, slot int) error {
 	for {
-		if err := s.useDrive(ctx, h, slot); err != nil {
+		if err := s.useDevice(ctx, h, slot); err != nil {
 			s.log.Info("stopped using simulated drive", "host", h.name, "address", slotAddress(slot), "error", err)
 			return nil
 		}

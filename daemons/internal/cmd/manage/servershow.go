@@ -1,0 +1,100 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+func (t Tool) serverShowCommand() cli.Command {
+	return cli.Command{
+		Use: "show SERVER", Short: "Show a server's devices, why it cannot start, and why its build failed",
+		Long: "SERVER is a name or a UUID. The command runs the check that the API runs before each start. The cause of the last\n" +
+			"failed bind stays available after Nova has deleted the ARQs or the server.",
+		Example: Program + " server show train-7", MinArgs: 1, MaxArgs: 1, Flags: cli.OutputFlags(), Run: t.withStore((*session).showServer),
+	}
+}
+
+// serverView is the output of "server show".
+type serverView struct {
+	*fleet.ServerDetails
+	Names names.Known `json:"names"`
+}
+
+func (s *session) showServer(ctx context.Context) error {
+	reader := s.newFleetReader(ctx)
+	id, err := s.resolveServerIn(ctx, s.Args[0], names.ExistingElseDeleted)
+	if err != nil {
+		return err
+	}
+	details, err := reader.Server(ctx, id)
+	if err != nil {
+		return adviseListing(err, Program+" arq list")
+	}
+	defer s.warnOfGaps(details.Missing)
+	var servers, projects []string
+	if !details.IsNovaDown {
+		servers = []string{id}
+		projects = []string{details.Project}
+	}
+	v := serverView{details, s.lookUpNames(ctx, servers, projects)}
+	if s.Format() == "json" {
+		return cli.WriteJSON(s.Stdout, v)
+	}
+	defer s.warnOfNovaCommands(v.Problems)
+	var text sheet
+	v.addSummary(&text)
+	text.addTable(v.tabulateARQs())
+	text.WriteString(formatReasons("Problems", v.Problems))
+	_, err = fmt.Fprint(s.Stdout, &text)
+	return err
+}
+
+func (v serverView) addSummary(text *sheet) {
+	text.addField("Server", v.Names.Holder(v.UUID, v.Project))
+	if v.Nova != nil {
+		text.addField("Nova", describeNovaServer(v.Nova)...)
+	}
+	text.addField("Start", joinNonEmpty(": ", string(v.Start.Verdict), v.Start.Detail))
+	if v.LastBindFailure != nil {
+		text.addField("Bind", describeBindFailure(v.LastBindFailure)...)
+	}
+	text.addField("Next", v.Start.Ways.String())
+	var former []string
+	for _, d := range v.FormerDevices {
+		former = append(former, "device "+d.UUID+" on "+d.Host)
+	}
+	text.addField("Had", former...)
+}
+
+func describeNovaServer(server *fleet.NovaServer) []string {
+	state := joinNonEmpty(" on ", server.Status, server.Host)
+	lines := []string{joinNonEmpty(", task ", state, server.Task)}
+	if server.Fault != "" { // it can contain text from the tenant
+		lines = append(lines, "fault "+strconv.Quote(strings.TrimSpace(server.Fault)))
+	}
+	return lines
+}
+
+func describeBindFailure(f *store.BindFailure) []string {
+	place := joinNonEmpty(" ", f.Host, f.Address)
+	heading := joinNonEmpty(" on ", "failed at "+formatUTC(f.Time)+" UTC", place)
+	if f.IsSuperseded {
+		heading += "; a later bind succeeded"
+	}
+	return []string{heading, "cause: " + f.Cause}
+}
+
+func (v serverView) tabulateARQs() [][]string {
+	rows := [][]string{{"HOST", "ADDRESS", "MODEL", "HEALTH", "STATE", "ARQ"}}
+	for _, q := range v.ARQs {
+		rows = append(rows, []string{q.Host, q.Address, q.Model, string(q.Health), string(q.State), q.UUID})
+	}
+	return rows
+}
