@@ -36,6 +36,8 @@ type checkInState struct {
 	isAllowed bool
 	// pause is the number of periods until the agent checks in again.
 	pause int
+	// elapsed is the number of periods that the timer has started.
+	elapsed int
 	// baseline is nil unless the last period confirmed it.
 	baseline *baseline
 }
@@ -45,7 +47,6 @@ type baseline struct {
 	answer hardware.CheckIn  // the conductor's answer after that report
 	sent   [sha256.Size]byte // the digest of all that the agent sent
 	stored reading           // what the agent read
-	age    int               // the number of periods that have used this reading instead of a new one
 }
 
 // reading holds the conductor's answers to the reads of a period. Those that were not made are missing.
@@ -78,9 +79,21 @@ func (p *period) isUnchanged() bool {
 	return p.baseline != nil && p.conductor.countCalls() == p.calls
 }
 
+// isCompletePeriodDue selects one period in completeEvery. The choice depends on the host's name and not on its last
+// report, because an outage or a restart makes all hosts report at once, and they would then stay in step.
+func isCompletePeriodDue(host string, elapsed int) bool {
+	digest := sha256.Sum256([]byte(host))
+	turn := int(digest[0]) % completeEvery
+	return elapsed%completeEvery == turn
+}
+
 // beginPeriod checks in if that can spare this report or later ones. After a failure the report is simply sent.
 func (a *Agent) beginPeriod(ctx context.Context) *period {
 	state := &a.checkIn
+	if isCompletePeriodDue(a.cfg.Hostname, state.elapsed) {
+		state.baseline = nil
+	}
+	state.elapsed++
 	conductor, canCheckIn := a.cfg.Conductor.(checkInConductor)
 	if state.pause > 0 {
 		state.pause--
@@ -94,7 +107,7 @@ func (a *Agent) beginPeriod(ctx context.Context) *period {
 		return &period{}
 	}
 	p := &period{conductor: conductor, before: answer, calls: conductor.countCalls()}
-	if b := state.baseline; b != nil && b.answer == answer && b.age+1 < completeEvery {
+	if b := state.baseline; b != nil && b.answer == answer {
 		p.baseline = b
 		p.stored = b.stored
 	}
@@ -110,9 +123,6 @@ func (a *Agent) endPeriod(ctx context.Context, p *period, failure error) {
 		return
 	}
 	next := baseline{answer: p.before, sent: p.sent, stored: p.stored}
-	if p.baseline != nil {
-		next.age = p.baseline.age + 1
-	}
 	if !p.isQuiet {
 		// The digest from before a report would also match if the damage that the report has repaired came back.
 		after, ok := a.sendCheckIn(ctx, p.conductor)

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -122,7 +121,7 @@ func TestNineOfTenPeriodsCostOneCallAndThreeStatements(t *testing.T) {
 				c.Errorf("after period %d the host was last heard at %s: %v", i, state.ReportedAt, err)
 			}
 		}
-		if !slices.Equal(complete, []int{8, 18}) {
+		if len(complete) != 2 || complete[1]-complete[0] != 10 {
 			c.Errorf("the complete periods are %v, want every tenth", complete)
 		}
 	})
@@ -299,7 +298,7 @@ func TestUnusableFunctionStaysReservedThroughQuietPeriods(t *testing.T) {
 		hardware.Config = strings.Replace(hardware.Config, "}", `, "managed": false}`, 1) + "[agent]\nrequire_vfio_driver = true\n"
 		h := c.AddHost("cn1", hardware)
 		h.AwaitQuietPeriod()
-		for range 8 { // findings expire after five minutes without an inspection
+		for range 7 { // findings expire after five minutes without an inspection
 			p := h.AwaitPeriod()
 			f, err := c.Store.Fleet(c.Context(), store.FleetQuery{Host: h.Name})
 			c.Must(err)
