@@ -18,7 +18,7 @@ import (
 // TestServerDiskFullIntegration fills the disk of a private server. PostgreSQL reports the error and recovers; MariaDB
 // exits and must be restarted. No acknowledged write is lost, and the store keeps working.
 func TestServerDiskFullIntegration(t *testing.T) {
-	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": testutil.StartPostgreSQL} {
+	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
 		t.Run(engine, func(t *testing.T) {
 			needs(t, engine)
 			dir := smallDisk(t, "260m")

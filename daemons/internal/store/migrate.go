@@ -151,10 +151,17 @@ func (st schemaState) isForeign() bool {
 	return st.revision == "" && len(st.tables) > 0 && !slices.Contains(st.tables, "deployables") && !slices.Equal(st.tables, []string{"alembic_version"})
 }
 
+// selectPostgresTables omits the tables and views of PostgreSQL extensions, such as pg_stat_statements or PostGIS. A new
+// database inherits them from its template, so they are no sign of another service.
+const selectPostgresTables = "SELECT t.table_name FROM information_schema.tables t WHERE t.table_schema = current_schema()" +
+	" AND NOT EXISTS (SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace" +
+	" JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'" +
+	" WHERE n.nspname = t.table_schema AND c.relname = t.table_name) ORDER BY t.table_name"
+
 func (s *Store) inspectSchema(ctx context.Context) (st schemaState, err error) {
 	query := map[string]string{
 		"mysql":      "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() ORDER BY table_name",
-		"postgresql": "SELECT table_name FROM information_schema.tables WHERE table_schema = current_schema() ORDER BY table_name",
+		"postgresql": selectPostgresTables,
 		"sqlite":     "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%' ORDER BY name",
 	}[s.d.name]
 	err = s.read(ctx, "read schema", func(t *tx) error {

@@ -26,7 +26,7 @@ const absence = 30 * time.Second
 // working.
 func TestServerKilledIntegration(t *testing.T) {
 	t.Parallel()
-	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": testutil.StartPostgreSQL} {
+	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
 			needs(t, engine)
@@ -196,3 +196,5 @@ func wrongPassword(t *testing.T, server *testutil.DatabaseServer) {
 		t.Errorf("wrong password: %v", err)
 	}
 }
+
+func ownPostgreSQL(t *testing.T) *testutil.DatabaseServer { return testutil.StartPostgreSQL(t) }

@@ -24,6 +24,8 @@ type DatabaseServer struct {
 	URL, Address string
 	// Driver and DSN open the server's built-in database as an administrator.
 	Driver, DSN string
+	// LogFile is set only for PostgreSQL. A test may truncate it.
+	LogFile string
 
 	t            *testing.T
 	command      func() *exec.Cmd
@@ -99,8 +101,8 @@ func StartMariaDB(t *testing.T, options ...string) *DatabaseServer {
 	return s
 }
 
-// StartPostgreSQL starts a server.
-func StartPostgreSQL(t *testing.T) *DatabaseServer {
+// StartPostgreSQL starts a server with more settings, each in the form name=value.
+func StartPostgreSQL(t *testing.T, settings ...string) *DatabaseServer {
 	t.Helper()
 	initdb := serverProgram(t, "initdb", "/usr/lib/postgresql/*/bin/initdb")
 	owner := ordinaryUser(t)
@@ -120,12 +122,22 @@ func StartPostgreSQL(t *testing.T) *DatabaseServer {
 	}
 	port := strconv.Itoa(FreePort(t))
 	address := "127.0.0.1:" + port
+	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	Must(t, err)
+	t.Cleanup(func() { log.Close() })
 	s := &DatabaseServer{
 		t: t, Address: address, Driver: "postgres", DSN: "postgres://postgres:p%40ss%2Fword@" + address + "/postgres?sslmode=disable",
 		URL:          "postgresql+psycopg2://postgres:p%40ss/word@" + address + "/cyborg",
+		LogFile:      log.Name(),
 		createTarget: "CREATE DATABASE cyborg",
 		command: func() *exec.Cmd {
-			return as(exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), "-D", dir+"/data", "-p", port, "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="+dir))
+			args := []string{"-D", dir + "/data", "-p", port, "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=" + dir}
+			for _, setting := range settings {
+				args = append(args, "-c", setting)
+			}
+			cmd := exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), args...)
+			cmd.Stderr = log
+			return as(cmd)
 		},
 	}
 	s.create()
