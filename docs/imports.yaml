@@ -323,6 +323,8 @@ packages:
   daemons/internal/test/compat: []
   # tests and benchmarks of the conductor on a real broker and beside Python's services.
   daemons/internal/test/conductors: []
+  # tests that binds, releases and cleanups examine no more rows in a larger fleet, on MariaDB and PostgreSQL.
+  daemons/internal/test/crowded: []
   # tests of the real daemons beside an externally built agent and beside the previous release.
   daemons/internal/test/driverkit: []
   # applies maintenance events to every kind of outgoing connection, with real servers.

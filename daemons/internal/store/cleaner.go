@@ -26,9 +26,8 @@ const (
 // stampClean also clears bitstream_id, because the cleaner might have removed the image. It skips NVMe drives, because
 // the agent detects use from a drive's content.
 func (t *tx) stampClean(ctx context.Context, device int64) error {
-	const ofDevice = "device_id IN (SELECT d.id FROM devices d WHERE d.id = ? AND " + hasCleaner + ")"
-	n, err := t.exec(ctx, "UPDATE attach_handles SET updated_at = COALESCE(created_at, updated_at)"+
-		" WHERE deployable_id IN (SELECT id FROM deployables WHERE "+ofDevice+")", device)
+	n, err := t.updateHandlesOfDevice(ctx, device, "updated_at = COALESCE(created_at, updated_at)",
+		"EXISTS (SELECT 1 FROM devices d WHERE d.id = ? AND "+hasCleaner+")", device)
 	if err == nil && n > 0 {
 		_, err = t.exec(ctx, "UPDATE deployables SET bitstream_id = NULL WHERE device_id = ?", device)
 	}

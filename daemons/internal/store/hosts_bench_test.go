@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -126,45 +125,18 @@ func newCloud(t *testing.T, server *testutil.DatabaseServer, hosts, historyHours
 	for i := range benchActiveHosts {
 		active = append(active, newActiveHost(t, s, fmt.Sprintf("compute-%d.example.org", i), profile.ID))
 	}
-	for _, table := range []string{
-		"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "extended_accelerator_requests",
-		"go_cyborg_topologies", "go_cyborg_hosts", "go_cyborg_assignments",
-	} {
-		copyHostRows(t, bulk, table, hosts/benchActiveHosts-1)
+	rows := testutil.ReadHostRows(t, bulk.DB, server.Driver)
+	for n := 1; n < hosts/benchActiveHosts; n++ {
+		rack := fmt.Sprint("rack", n, "-compute-")
+		rows.InsertCopy(n, func(text string) string {
+			return strings.ReplaceAll(testutil.CopyIdentifier(text, n), "compute-", rack)
+		})
 	}
+	rows.Analyze()
 	if historyHours > 0 {
 		ageHistory(t, bulk, s, historyHours)
 	}
 	return active
-}
-
-// copyHostRows multiplies the rows of a table inside the server, which is much faster than reporting every host. Each
-// copy gets its own IDs, UUIDs and names, and refers to the same copy of the other tables.
-func copyHostRows(t *testing.T, db *sqlx.DB, table string, copies int) {
-	t.Helper()
-	var columns []string
-	err := db.Select(&columns,
-		"SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position", table)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, c := range columns {
-		switch {
-		case slices.Contains([]string{"id", "device_id", "deployable_id", "cpid_id", "attach_handle_id"}, c):
-			columns[i] = c + " + 1000 * n.seq"
-		case strings.HasSuffix(c, "uuid"):
-			columns[i] = "CONCAT(LPAD(n.seq, 8, '0'), SUBSTRING(" + c + ", 9))"
-		case c == "hostname", c == "name":
-			columns[i] = "CONCAT('rack', n.seq, '-', " + c + ")"
-		default:
-			columns[i] = "t.`" + c + "`"
-		}
-	}
-	_, err1 := db.Exec(fmt.Sprintf("INSERT INTO %s SELECT %s FROM %[1]s t, seq_1_to_%[3]d n ORDER BY n.seq", table, strings.Join(columns, ", "), copies))
-	_, err2 := db.Exec("ANALYZE TABLE " + table)
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatalf("copy the rows of %s: %v", table, err)
-	}
 }
 
 // activeHost is a host that reports and binds. It has a Placement of its own.

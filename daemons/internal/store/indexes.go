@@ -8,17 +8,22 @@ import (
 
 // ownIndex is an index that Python Cyborg's schema lacks. Its name cannot collide with a future migration.
 type ownIndex struct {
-	name, table, column string
-	// prefix is the number of characters that MySQL indexes. Indexing the whole column could make a future migration of
-	// that column exceed a server limit.
-	prefix int
+	name, table string
+	column      string // the first column
+	keys        string // the SQL list of all columns
 }
 
-// ownIndexes make the cost of reports and binds independent of the number of hosts. They are optional.
-var ownIndexes = []ownIndex{
-	{"go_cyborg_devices_hostname", "devices", "hostname", 64},
-	{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", 32},
-	{"go_cyborg_deployables_name", "deployables", "name", 128},
+// listOwnIndexes returns the indexes that make the cost of reports, binds and cleanups independent of the number of hosts.
+// They are optional. MySQL indexes only prefixes, because a whole column could make a future migration of that column
+// exceed a server limit.
+func listOwnIndexes(d dialect) []ownIndex {
+	board := d.indexPrefix(d.boardKey(), indexedBoardLength)
+	return []ownIndex{
+		{"go_cyborg_devices_hostname", "devices", "hostname", d.indexPrefix("hostname", 64)},
+		{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", d.indexPrefix("rp_uuid", 32)},
+		{"go_cyborg_deployables_name", "deployables", "name", d.indexPrefix("name", 128)},
+		{"go_cyborg_devices_type", "devices", "type", "`type`, " + board},
+	}
 }
 
 // MissingIndexes returns the columns that lack an index although reports or binds search them. Each has the form
@@ -48,7 +53,7 @@ func (t *tx) missingIndexes(ctx context.Context) ([]ownIndex, error) {
 	if err := t.selectAll(ctx, &have, query); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(ownIndexes), func(i ownIndex) bool { return slices.Contains(have, i.table+"."+i.column) }), nil
+	return slices.DeleteFunc(listOwnIndexes(t.s.d), func(i ownIndex) bool { return slices.Contains(have, i.table+"."+i.column) }), nil
 }
 
 // makeIndexes creates the missing indexes. Missing privileges or a read-only database only cause a warning.
@@ -63,7 +68,7 @@ func (s *Store) makeIndexes(ctx context.Context) error {
 		}
 		for _, i := range missing {
 			s.log.LogAttrs(ctx, slog.LevelInfo, "creating an index", slog.String("table", i.table), slog.String("column", i.column))
-			if _, err := t.exec(ctx, "CREATE INDEX "+i.name+" ON "+i.table+" ("+s.d.indexPrefix(i.column, i.prefix)+")"); err != nil {
+			if _, err := t.exec(ctx, "CREATE INDEX "+i.name+" ON "+i.table+" ("+i.keys+")"); err != nil {
 				return err
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid", "deployables.name"}
+var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid", "deployables.name", "devices.type"}
 
 // dropIndexes reduces the schema to that of Python Cyborg.
 func dropIndexes(t testing.TB, s *store.Store) {
@@ -81,11 +81,14 @@ func TestLaterRevisionsIntegration(t *testing.T) {
 			"ALTER TABLE devices ROW_FORMAT = COMPACT", "ALTER TABLE devices CONVERT TO CHARACTER SET utf8mb4",
 			"ALTER TABLE deployables ROW_FORMAT = COMPACT", "ALTER TABLE deployables MODIFY name TEXT CHARACTER SET utf8mb4",
 			"ALTER TABLE deployables DROP COLUMN name",
+			"ALTER TABLE devices MODIFY type ENUM('NEW', 'GPU', 'NVME') NOT NULL", "ALTER TABLE devices MODIFY vendor_board_info LONGTEXT",
+			"ALTER TABLE devices DROP COLUMN vendor_board_info",
 			"CREATE INDEX devices_hostname_idx ON devices (hostname(190))", "CREATE INDEX ix_deployables_rp_uuid ON deployables (rp_uuid)",
 			"DROP INDEX devices_hostname_idx ON devices", "ALTER TABLE devices MODIFY hostname TEXT NOT NULL", "DROP INDEX ix_deployables_rp_uuid ON deployables",
 			"ALTER TABLE deployables MODIFY rp_uuid TEXT", "ALTER TABLE deployables DROP COLUMN rp_uuid", "ALTER TABLE devices DROP COLUMN hostname",
 		},
 		"postgres": {
+			"ALTER TABLE devices ALTER type TYPE TEXT", "ALTER TABLE devices DROP COLUMN vendor_board_info",
 			"ALTER TABLE deployables ALTER name TYPE TEXT", "ALTER TABLE deployables DROP COLUMN name",
 			"CREATE INDEX devices_hostname_idx ON devices (hostname)", "CREATE INDEX ix_deployables_rp_uuid ON deployables (rp_uuid)",
 			"ALTER TABLE devices ALTER hostname TYPE TEXT", "ALTER TABLE deployables DROP COLUMN rp_uuid", "ALTER TABLE devices DROP COLUMN hostname",

@@ -324,9 +324,8 @@ func (t *tx) freeDevice(ctx context.Context, d lockedDrive) error {
 	if err := t.clearEraseWait(ctx, d.UUID); err != nil {
 		return err
 	}
-	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE deployable_id IN"+
-		" (SELECT id FROM deployables WHERE device_id = ?) AND NOT EXISTS"+
-		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), d.ID); err != nil {
+	const isUnreferenced = "NOT EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)"
+	if _, err := t.updateHandlesOfDevice(ctx, d.ID, "in_use = FALSE, updated_at = ?", isUnreferenced, t.now()); err != nil {
 		return err
 	}
 	if err := t.stampClean(ctx, d.ID); err != nil {

@@ -272,12 +272,23 @@ func (t *tx) markPendingCleanup(ctx context.Context, device int64) error {
 		" AND (device_state IS NULL OR device_state IN "+inServiceStates()+")", string(nvme.PendingCleaning), t.now(), device); err != nil {
 		return err
 	}
-	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE deployable_id IN"+
-		" (SELECT id FROM deployables WHERE device_id = ?)", t.now(), device); err != nil {
+	if _, err := t.updateHandlesOfDevice(ctx, device, "in_use = TRUE, updated_at = ?", "TRUE", t.now()); err != nil {
 		return err
 	}
 	_, err := t.withdrawDevice(ctx, device)
 	return err
+}
+
+// updateHandlesOfDevice applies SQL assignments to those handles of a device that meet a condition, and returns their
+// number. It reads the deployables first, because MariaDB 10.11 scans the table for an UPDATE with IN (SELECT ...).
+func (t *tx) updateHandlesOfDevice(ctx context.Context, device int64, assignments, condition string, args ...any) (int64, error) {
+	var deployables []int64
+	err := t.selectAll(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ?", device)
+	if err != nil || len(deployables) == 0 {
+		return 0, err
+	}
+	list, ids := buildInList(deployables)
+	return t.exec(ctx, "UPDATE attach_handles SET "+assignments+" WHERE "+condition+" AND deployable_id IN "+list, append(args, ids...)...)
 }
 
 // withdrawDevice unpublishes all deployables of a device. It advances their row versions, so that earlier writers can

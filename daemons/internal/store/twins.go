@@ -36,13 +36,15 @@ func (t *tx) findTwins(ctx context.Context, device int64, state nvme.State) ([]t
 	if serial == "" {
 		return nil, nil
 	}
-	inState, args := "", []any{d.Host, arq.DeviceTypeNVMe, d.Vendor, d.Model, serialPattern(serial)}
+	condition, args := buildSerialCondition(t.s.d, serial)
+	condition += " AND hostname <> ? AND vendor = ? AND model = ?"
+	args = append(args, d.Host, d.Vendor, d.Model)
 	if state != "" {
-		inState, args = " AND device_state = ?", append(args, string(state))
+		condition += " AND device_state = ?"
+		args = append(args, string(state))
 	}
 	var all []twin
-	if err := t.selectAll(ctx, &all, "SELECT id, uuid, hostname, vendor_board_info FROM devices WHERE hostname <> ? AND `type` = ? AND vendor = ? AND model = ?"+
-		" AND vendor_board_info LIKE ?"+inState+" ORDER BY id", args...); err != nil {
+	if err := t.selectAll(ctx, &all, "SELECT id, uuid, hostname, vendor_board_info FROM devices WHERE "+condition+" ORDER BY id", args...); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(all, func(other twin) bool {
@@ -51,12 +53,59 @@ func (t *tx) findTwins(ctx context.Context, device int64, state nvme.State) ([]t
 	}), nil
 }
 
+const (
+	// usualBoardStart precedes the serial number in the vendor_board_info that nvme_driver reports.
+	usualBoardStart = `{"serial":"`
+	// indexedBoardLength is the number of characters of vendor_board_info that go_cyborg_devices_type holds.
+	indexedBoardLength = 64
+)
+
+// boardKey returns the expression by which vendor_board_info is indexed and searched.
+//
+// PostgreSQL refuses long index entries, and its usual collations do not keep strings with the same prefix together. Its key
+// is NULL without a serial number, because the planner would otherwise take the cards for drives in an unusual format.
+func (d dialect) boardKey() string {
+	if d.name != "postgresql" {
+		return "vendor_board_info"
+	}
+	const hasSerial = `vendor_board_info COLLATE "C" ILIKE '%serial%'`
+	return fmt.Sprintf(`(CASE WHEN %s THEN left(vendor_board_info, %d) END COLLATE "C")`, hasSerial, indexedBoardLength)
+}
+
+// buildSerialCondition returns an SQL condition that selects at least the drives with a serial number. It reads three ranges of
+// an index: the drives in the usual format that have this number, and all those that sort before or after the usual format.
+// A custom driver can report any JSON, so the last two must be searched, but they are normally empty.
+func buildSerialCondition(d dialect, serial string) (condition string, args []any) {
+	start := usualBoardStart + findVerbatimPrefix(serial)
+	start = start[:min(len(start), indexedBoardLength)]
+	startPattern := strings.ReplaceAll(start, "_", "!_") + "%"
+	// In every collation, a string between these two begins with usualBoardStart.
+	const firstUsual, lastUsual = usualBoardStart, usualBoardStart + "zzzz"
+
+	board := d.boardKey()
+	condition = fmt.Sprintf("`type` = ? AND (%[1]s LIKE ? ESCAPE '!' OR %[1]s < ? OR %[1]s > ?) AND vendor_board_info LIKE ?", board)
+	return condition, []any{arq.DeviceTypeNVMe, startPattern, firstUsual, lastUsual, serialPattern(serial)}
+}
+
+// findVerbatimPrefix returns the part of a serial number before the first character that a JSON encoder might escape.
+func findVerbatimPrefix(serial string) string {
+	for i, r := range serial {
+		if !isAlphanumeric(r) && !strings.ContainsRune(" -.:_", r) {
+			return serial[:i]
+		}
+	}
+	return serial
+}
+
+func isAlphanumeric(r rune) bool {
+	return ('0' <= r && r <= '9') || ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z')
+}
+
 // serialPattern returns a LIKE pattern for strings that contain the serial number. Characters other than letters and digits
 // become wildcards, because JSON may escape them and LIKE may interpret them. The pattern can therefore match too much.
 func serialPattern(serial string) string {
 	return "%" + strings.Map(func(r rune) rune {
-		isAlphanumeric := ('0' <= r && r <= '9') || ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z')
-		if !isAlphanumeric {
+		if !isAlphanumeric(r) {
 			return '%'
 		}
 		return r

@@ -1,6 +1,7 @@
 package testcloud
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -37,6 +38,9 @@ type Options struct {
 	Conductor, API ProcessOptions
 	// Seed determines the jitter of periodic jobs.
 	Seed uint64
+	// DatabaseURL names an empty database on a server, which replaces SQLite. The server's clock is not simulated, so leases
+	// and hosts do not expire. The rig therefore omits its final check. Cloud.DB is nil, and backups are not available.
+	DatabaseURL string
 }
 
 // Cloud is a simulated deployment. Its methods fail the test on unexpected errors.
@@ -81,12 +85,16 @@ func Run(t *testing.T, o Options, test func(*Cloud)) {
 func Simulate(t *testing.T, o Options, test func(*Cloud)) {
 	t.Helper()
 	debug.SetGCPercent(800) // the heap is small, so the default would spend a fifth of the time on collections
+	realTime := time.Now().Round(0)
 	synctest.Test(t, func(t *testing.T) {
+		if o.DatabaseURL != "" {
+			<-time.After(time.Until(realTime)) // starts the simulation at the server's time
+		}
 		c := newCloud(t, o)
 		defer c.close()
 		c.Conductor, c.API = c.StartConductor(o.Conductor), c.StartAPI(o.API)
 		test(c)
-		if !t.Failed() {
+		if !t.Failed() && o.DatabaseURL == "" {
 			c.checkAgreement()
 		}
 	})
@@ -104,7 +112,11 @@ func newCloud(t *testing.T, o Options) *Cloud {
 	))}, "http://cyborg.invalid")
 	c.ConfigFile = filepath.Join(c.Dir, "cyborg.conf")
 	c.Must(os.WriteFile(c.ConfigFile, []byte(c.formatConfig()), 0o600))
-	c.createDatabase()
+	if o.DatabaseURL == "" {
+		c.createDatabase()
+	} else {
+		c.prepareServerDatabase()
+	}
 	return c
 }
 
@@ -120,7 +132,9 @@ func (c *Cloud) formatConfig() string {
 
 func (c *Cloud) databaseFile() string { return filepath.Join(c.Dir, "cyborg.sqlite") }
 
-func (c *Cloud) databaseURL() string { return "sqlite:///" + c.databaseFile() }
+func (c *Cloud) databaseURL() string {
+	return cmp.Or(c.options.DatabaseURL, "sqlite:///"+c.databaseFile())
+}
 
 // emptyDatabase is the content of a migrated database. Copying it is much faster than running the migrations.
 var emptyDatabase = sync.OnceValues(func() (content []byte, err error) {
@@ -157,6 +171,13 @@ func (c *Cloud) createDatabase() {
 	c.Must(err)
 }
 
+func (c *Cloud) prepareServerDatabase() {
+	var err error
+	c.Store, err = store.Connect(c.Context(), store.Config{URL: c.databaseURL()})
+	c.Must(err)
+	c.Must(c.Store.Upgrade(c.Context(), store.Head))
+}
+
 func (c *Cloud) close() {
 	if c.Failed() || (testing.Verbose() && os.Getenv("CYBORG_TEST_LOG") != "") {
 		c.Logf("log of the services:\n%s", &c.Log)
@@ -170,7 +191,10 @@ func (c *Cloud) close() {
 	for _, p := range c.processes {
 		p.Stop()
 	}
-	c.Must(errors.Join(c.DB.Close(), c.Store.Close()))
+	if c.DB != nil {
+		c.Must(c.DB.Close())
+	}
+	c.Must(c.Store.Close())
 }
 
 // Must ends the test if err is not nil.
