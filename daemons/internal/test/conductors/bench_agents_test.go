@@ -3,25 +3,15 @@
 package conductors_test
 
 import (
-	"database/sql"
-	"errors"
 	"fmt"
-	"net/http/httptest"
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
-	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
-	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
-	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/internal/benchreport"
-	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 const (
@@ -32,111 +22,159 @@ const (
 	warmUpPeriods = 2
 )
 
-const fleetSetup = `The agents run the real agent's code in one process, on one simulated PCI tree with 8 GPUs, and share 64 RabbitMQ clients.
-In a round, every agent runs one whole period, one at a time on each client. Ten consecutive rounds are measured, so that complete periods are included.
-The conductor is a separate process with default settings, on MariaDB. Placement is the in-memory one, served over HTTP; its CPU time
-is not counted. All processes share the machine's CPUs.`
+const fleetSetup = `Each host has 8 GPUs. Servers with one, two or four GPUs hold 90 % of them, with ARQs, allocations and libvirt definitions.
+The agents run the real agent's code in one process, on one simulated PCI tree, and share up to 64 RabbitMQ clients. In a round, every
+agent runs one whole period, one at a time on each client. Ten consecutive rounds are measured, so each agent has one complete period.
+The conductor is a separate process with default settings, on MariaDB. Nova is a fake and Placement is the in-memory one, both served
+over HTTP; their CPU time is not counted. All processes share the machine's CPUs.`
 
-// TestAgentsBench prints, for docs/benchmarks.md, what the periods of 1,000 quiet hosts cost.
+// TestAgentsBench prints, for docs/benchmarks.md, what the quiet hosts of a full cloud cost.
 func TestAgentsBench(t *testing.T) {
 	requireBench(t)
-	f := measureFleet(t, 1000, 0)
-	fmt.Printf("## %s quiet hosts\n\n%s\n", benchreport.Count(f.hosts), fleetSetup)
-	printFleets(f)
+	minute := agent.DefaultInterval // every frequent job of the conductor runs within this time
+	if benchreport.IsShort() {
+		minute = time.Second
+	}
+	var small, large, withPlacement fleetCost
+	t.Run("in-memory Placement", func(t *testing.T) {
+		f := startMemoryFleet(t, 1000)
+		small = f.measureCycle(0)
+		f.multiply(periodsPerCycle)
+		large = f.measureCycle(minute)
+	})
+	t.Run("real Placement", func(t *testing.T) { withPlacement = startRealFleet(t, 40).measureCycle(0) })
+	if t.Failed() || withPlacement.hosts == 0 {
+		t.Fatal("a fleet was not measured")
+	}
+	fmt.Printf("## Quiet hosts of a full cloud\n\n%s\n", fleetSetup)
+	printFleets(small)
+	printPlacementShare(withPlacement)
+	printCores(large, withPlacement)
 }
 
-// TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows with the number of hosts. The
+func printPlacementShare(f fleetCost) {
+	fmt.Printf(`
+### Placement's share
+
+The same ten rounds on %d such hosts use the real Placement, with Keystone tokens. Its tables are in the same MariaDB, so its queries
+count as the database's time. The conductor's sweeps are set to an hour, because their fixed cost would distort so small a fleet.
+`, f.hosts)
+	share := 100 * f.placementCPU / (f.cpu + f.placementCPU)
+	fmt.Println(benchreport.Header("CPU of conductor, database and broker per period", "CPU of Placement per period", "Placement's share"))
+	fmt.Println(benchreport.Row(benchreport.Format(f.cpu/f.periods, "s"), benchreport.Format(f.placementCPU/f.periods, "s"), fmt.Sprintf("%.0f %%", share)))
+}
+
+// printCores takes a fleet that has run as many periods as it has hosts.
+func printCores(large, withPlacement fleetCost) {
+	hosts := benchreport.Count(large.hosts)
+	fmt.Printf(`
+### Cores for %s hosts
+
+The first fleet's rows, providers and servers are copied until there are %[1]s hosts. The copies have no agents. Instead, the original agents
+run ten more rounds, which are the %[1]s periods of one minute; they took %s. The CPU time covers %s, so it includes the
+conductor's periodic jobs on all hosts. The conductor's peak memory was %s.
+`, hosts, benchreport.Format(large.seconds, "s"), benchreport.Format(large.window, "s"), benchreport.Format(large.mebibytes, "MiB"))
+	minute := agent.DefaultInterval.Seconds()
+	own := large.cpu / minute
+	placementPerPeriod := withPlacement.placementCPU / withPlacement.periods
+	placement := placementPerPeriod * large.periods / minute
+	fmt.Println(benchreport.Header("services", "cores", "method"))
+	fmt.Println(benchreport.Row("conductor, database and broker", benchreport.Format(own, ""), "that CPU time ÷ 60 s"))
+	fmt.Println(benchreport.Row("Placement", benchreport.Format(placement, ""), "extrapolated: its CPU time per period in the small fleet × "+hosts+" ÷ 60 s"))
+	fmt.Println("\nThe summary has their sum. It omits Placement's own queries, the sweeps' requests to Placement and Nova, and the broker's cost of\n" +
+		"a connection for each host.")
+	name := hosts + " quiet hosts, 90 % allocated: cores of conductor, database, broker and Placement, calculated"
+	fmt.Println(benchreport.Headline(name, benchreport.Figure{Value: own + placement}, ""))
+}
+
+// TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows if every host has a running agent. The
 // clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
 func TestGrowthBench(t *testing.T) {
 	requireBench(t)
 	const maxRatio = 11
-	pause := agent.DefaultInterval // every frequent job of the conductor runs within this time
-	if benchreport.IsShort() {
-		pause = time.Second
-	}
 	var small, large fleetCost
-	if !t.Run("small", func(t *testing.T) { small = measureFleet(t, 1000, 0) }) {
+	if !t.Run("small", func(t *testing.T) { small = startMemoryFleet(t, 1000).measureCycle(0) }) {
 		return
 	}
-	if !t.Run("large", func(t *testing.T) { large = measureFleet(t, 10000, pause) }) {
+	if !t.Run("large", func(t *testing.T) { large = startMemoryFleet(t, 10000).measureCycle(0) }) {
 		return
 	}
 	fmt.Printf("## Periods by number of hosts\n\n%s\n", fleetSetup)
 	printFleets(small, large)
-
-	forPeriods := large.cpu / (periodsPerCycle * agent.DefaultInterval.Seconds())
-	forJobs := large.pauseCPU / pause.Seconds()
-	hosts := benchreport.Count(large.hosts)
-	fmt.Printf("\nCalculated from these CPU times, %s quiet hosts with one period a minute need **%s cores** for conductor, database and broker.\n"+
-		"That includes %s cores for the periodic jobs, measured over %s without calls. No device is bound. Placement is not included;\n"+
-		"it gets at least one request per period. The summary's ratio divides the totals of ten rounds; its range is that of the single rounds.\n",
-		hosts, benchreport.Format(forPeriods+forJobs, ""), benchreport.Format(forJobs, ""), benchreport.Format(pause.Seconds(), "s"))
+	fmt.Println("\nThe summary's ratio divides the totals of ten rounds; its range is that of the single rounds.")
 	ratio := benchreport.Ratio(large.rounds, small.rounds)
 	ratio.Value = large.seconds / small.seconds
-	fmt.Println(benchreport.AtMost(fmt.Sprintf("ten periods, %s ÷ %s hosts: time", hosts, benchreport.Count(small.hosts)), ratio, maxRatio).InSummary())
+	name := fmt.Sprintf("ten periods, %s ÷ %s hosts: time", benchreport.Count(large.hosts), benchreport.Count(small.hosts))
+	fmt.Println(benchreport.AtMost(name, ratio, maxRatio).InSummary())
 }
 
-// fleetCost is the cost of one cycle of periods on every host. Times are in seconds, and CPU times are those of the
-// conductor, the database and the broker.
+// fleetCost is the cost of one cycle of periods of every agent. Times are in seconds.
 type fleetCost struct {
-	hosts        int
-	rounds       []float64
-	seconds, cpu float64
-	pauseCPU     float64
-	calls        int64
-	mebibytes    float64 // the conductor's peak
+	hosts          int // including the copies
+	periods, calls float64
+	rounds         []float64
+	seconds        float64 // the sum of the rounds
+	window         float64 // the time that the CPU times cover
+	cpu            float64 // of the conductor, the database and the broker
+	placementCPU   float64 // 0 for the in-memory Placement
+	mebibytes      float64 // the conductor's peak
 }
 
 func printFleets(fleets ...fleetCost) {
 	fmt.Println(benchreport.Header("hosts", "ten rounds", "one round", "calls per period", "CPU of conductor, database and broker per period", "conductor's peak memory"))
 	for _, f := range fleets {
-		periods := float64(f.hosts * periodsPerCycle)
 		fmt.Println(benchreport.Row(benchreport.Count(f.hosts), benchreport.Format(f.seconds, "s"), benchreport.Summarize(f.rounds).Text("s"),
-			benchreport.Format(float64(f.calls)/periods, ""), benchreport.Format(f.cpu/periods, "s"), benchreport.Format(f.mebibytes, "MiB")))
+			benchreport.Format(f.calls/f.periods, ""), benchreport.Format(f.cpu/f.periods, "s"), benchreport.Format(f.mebibytes, "MiB")))
 	}
 }
 
-// measureFleet runs a cycle of periods in a new cloud, and then leaves the cloud without calls for the pause.
-func measureFleet(t *testing.T, size int, pause time.Duration) fleetCost {
-	hosts, sysfs := nameHosts(size), t.TempDir()
-	writeHostTree(t, sysfs, 0)
-	bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts)
-	url, db := newBenchDatabase(t)
-	groups := make([]*steppedAgents, min(agentGroups, len(hosts)))
-	for i := range groups {
-		groups[i] = newSteppedAgents(t, bus, sysfs)
-	}
-	storeHosts(t, url, placement, groups[0], hosts)
-	conductor := startBenchConductor(t, bus, url, placement)
-	services := append(findServers(t, db), conductor)
-	for i, host := range hosts {
-		groups[i%len(groups)].add(host)
-	}
-	for range warmUpPeriods {
-		runRound(t, groups)
-	}
-
-	f := fleetCost{hosts: len(hosts)}
-	cpuBefore := cpuSeconds(t, services...)
+// measureCycle runs a cycle of periods. If that takes less than minWindow, the CPU times include a pause for the rest.
+func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
+	t := f.t
+	cost := fleetCost{hosts: f.storedHosts, periods: float64(len(f.hosts) * periodsPerCycle)}
+	callsBefore := f.countCalls()
+	cpuBefore := cpuSeconds(t, f.servicePIDs...)
+	placementBefore := cpuSeconds(t, f.placementPIDs...)
+	start := time.Now()
 	for i := range periodsPerCycle {
-		f.rounds = append(f.rounds, runRound(t, groups))
-		f.seconds += f.rounds[i]
+		cost.rounds = append(cost.rounds, runRound(t, f.groups))
+		cost.seconds += cost.rounds[i]
 	}
-	cpuAfter := cpuSeconds(t, services...)
-	f.cpu = cpuAfter - cpuBefore
-	for _, group := range groups {
-		f.calls += group.countCycleCalls()
+	<-time.After(minWindow - time.Since(start))
+	cost.window = time.Since(start).Seconds()
+	cost.cpu = cpuSeconds(t, f.servicePIDs...) - cpuBefore
+	cost.placementCPU = cpuSeconds(t, f.placementPIDs...) - placementBefore
+	cost.calls = f.countCalls() - callsBefore
+	cost.mebibytes = peakMebibytes(t, f.conductorPID)
+	if cost.calls > cost.periods*maxCallsPerPeriod {
+		t.Fatalf("the hosts are not quiet: %.0f calls in %.0f periods", cost.calls, cost.periods)
 	}
-	<-time.After(pause)
-	f.pauseCPU = cpuSeconds(t, services...) - cpuAfter
-	f.mebibytes = peakMebibytes(t, conductor)
+	f.checkRows()
+	return cost
+}
 
-	var schedulable int
-	testutil.Must(t, db.QueryRow("SELECT COUNT(rp_uuid) FROM deployables").Scan(&schedulable))
-	if want := len(hosts) * devicesPerAgent; schedulable != want {
-		t.Fatalf("%d schedulable devices, want %d", schedulable, want)
+func (f *benchFleet) countCalls() (calls float64) {
+	for _, group := range f.groups {
+		calls += float64(group.calls.Load())
 	}
-	return f
+	return calls
+}
+
+// checkRows fails unless the conductor has found the fleet healthy and left it 90 % allocated.
+func (f *benchFleet) checkRows() {
+	devices := f.storedHosts * devicesPerAgent
+	for query, want := range map[string]int{
+		"SELECT COUNT(rp_uuid) FROM deployables":                                   devices,
+		"SELECT COUNT(*) FROM extended_accelerator_requests WHERE state = 'Bound'": devices * 9 / 10,
+		"SELECT COUNT(*) FROM go_cyborg_hosts WHERE stale_at IS NULL":              f.storedHosts,
+		"SELECT COUNT(*) FROM go_cyborg_withholdings WHERE units > 0":              0,
+	} {
+		var got int
+		testutil.Must(f.t, f.db.QueryRow(query).Scan(&got))
+		if got != want {
+			f.t.Fatalf("%s: got %d, want %d", query, got, want)
+		}
+	}
 }
 
 // runRound runs one period of every agent and returns the seconds that they take.
@@ -148,83 +186,4 @@ func runRound(t *testing.T, groups []*steppedAgents) float64 {
 	}
 	testutil.Must(t, running.Wait())
 	return time.Since(start).Seconds()
-}
-
-func nameHosts(n int) []string {
-	if benchreport.IsShort() {
-		n /= 100
-	}
-	hosts := make([]string, n)
-	for i := range hosts {
-		hosts[i] = fmt.Sprintf("compute-%05d", i)
-	}
-	return hosts
-}
-
-// storeHosts applies the first reports in this process, which is several times as fast.
-func storeHosts(t *testing.T, url string, placement *memory.Handler, agents *steppedAgents, hosts []string) {
-	db, err := store.Open(t.Context(), store.Config{URL: url})
-	testutil.Must(t, err)
-	defer db.Close()
-	runner := &reconcile.Runner{Store: db, Placement: placement.Placement}
-	var reports errgroup.Group
-	reports.SetLimit(8)
-	for _, host := range hosts {
-		loaded, err := drivers.Load(drivers.OptionsOf(agents.configure(host)), agents.daemon.DriverHost(nil))
-		testutil.Must(t, err)
-		_, err = loaded[0].InitHost(t.Context(), agents.remote)
-		testutil.Must(t, err)
-		found, err := loaded[0].Discover(t.Context())
-		testutil.Must(t, err)
-		reports.Go(func() error {
-			var want []reconcile.Device
-			for _, object := range found {
-				device, err := inventory.Reported(object)
-				if err != nil {
-					return err
-				}
-				want = append(want, device)
-			}
-			result, err := runner.Run(t.Context(), host, want)
-			if err == nil && len(result.Problems) > 0 {
-				return fmt.Errorf("first report of %s: %v", host, result.Problems)
-			}
-			return err
-		})
-	}
-	testutil.Must(t, reports.Wait())
-}
-
-func newBenchPlacement(t *testing.T, hosts []string) *memory.Handler {
-	placement := memory.New(nil)
-	for _, host := range hosts {
-		if _, err := placement.Placement.CreateProvider("", host, ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return placement
-}
-
-func startBenchConductor(t *testing.T, bus, url string, placement *memory.Handler) (pid int) {
-	server := httptest.NewServer(placement)
-	t.Cleanup(server.Close)
-	pid, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, fmt.Sprintf(
-		"connection = %s\n[DEFAULT]\nhost = controller\n[placement]\nauth_type = none\nendpoint_override = %s\n", url, server.URL)))
-	return pid
-}
-
-// newBenchDatabase creates a MariaDB database with the current schema.
-func newBenchDatabase(t *testing.T) (url string, db *sql.DB) {
-	s := &peerstack.Stack{T: t, Name: "cyborg_test_" + uuid.NewString()[:8]}
-	s.CreateDatabase("cyborg")
-	url = s.DatabaseURL("cyborg")
-	upgradeSchema(t, url)
-	return url, s.MySQL(s.Name + "_cyborg")
-}
-
-func upgradeSchema(t *testing.T, url string) {
-	t.Helper()
-	schema, err := store.Connect(t.Context(), store.Config{URL: url})
-	testutil.Must(t, err)
-	testutil.Must(t, errors.Join(schema.Upgrade(t.Context(), store.Head), schema.Close()))
 }

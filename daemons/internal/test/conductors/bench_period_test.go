@@ -35,12 +35,14 @@ const (
 	gpuRule = `{"vendor_id": "10de"}`
 )
 
+func gpuAddress(index int) string { return fmt.Sprintf("0000:%02x:00.0", 0x10+index) }
+
 // writeHostTree writes the sysfs tree of a host with GPUs and some other functions, for agents and for lspci.
 func writeHostTree(t *testing.T, dir string, others int) {
 	t.Helper()
 	var table string
 	for i := range devicesPerAgent {
-		table += fmt.Sprintf("0000:%02x:00.0  10de  20b5  030200  vfio-pci  0  iommu=%d\n", 0x10+i, i)
+		table += fmt.Sprintf("%s  10de  20b5  030200  vfio-pci  0  iommu=%d\n", gpuAddress(i), i)
 	}
 	for i := range others {
 		table += fmt.Sprintf("0000:7f:%02x.%d  8086  3250  088000  skx_uncore  0  iommu=%d\n", i/8, i%8, devicesPerAgent+i)
@@ -102,10 +104,12 @@ func (a *steppedAgents) configure(host string) *config.Config {
 	dir := filepath.Join(a.dir, host)
 	cfg, err := config.FromText(config.Facts{Hostname: host, FQDN: host, Program: agentcmd.Program}, fmt.Sprintf(
 		"[DEFAULT]\nstate_path = %s\n[agent]\nenabled_drivers = pci_driver\nnova_config_files =\nlibvirt_guest_dir = %s\n[pci]\ndevice_spec = %s\n",
-		dir, filepath.Join(a.daemon.Sysfs, "guests"), gpuRule))
-	testutil.Must(a.t, errors.Join(err, os.MkdirAll(filepath.Join(a.daemon.Sysfs, "guests"), 0o700)))
+		dir, a.guestDir(host), gpuRule))
+	testutil.Must(a.t, errors.Join(err, os.MkdirAll(a.guestDir(host), 0o700)))
 	return cfg
 }
+
+func (a *steppedAgents) guestDir(host string) string { return filepath.Join(a.dir, host, "guests") }
 
 // add adds an agent. Its first period includes its start.
 func (a *steppedAgents) add(host string) {
