@@ -4,6 +4,7 @@ package remedies_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 const rulesDir = "../../../prometheus"
@@ -207,6 +209,20 @@ func TestIntendedStatesPageNoOneIntegration(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRunningCleanupPagesNoOneIntegration(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.releaseGPU(func(ctx context.Context) error { return backoff.Sleep(ctx, 8*time.Minute) })
+		w.settle()
+		w.ageCleanups()
+		if n := w.Conductor.Metric("cyborg_nvme_cleanups_overdue"); n != 1 {
+			t.Errorf("%v cleanups have run for an hour, want 1", n)
+		}
+		w.wantHealth(0)
+		w.wantLastingAlerts(nil)
+		w.settle()
+	})
 }
 
 func TestBuildsAndDeletesPageNoOneIntegration(t *testing.T) {

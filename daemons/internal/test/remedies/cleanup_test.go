@@ -1,8 +1,13 @@
 package remedies_test
 
 import (
+	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
@@ -22,7 +27,39 @@ func (w *world) plugUsedDrive() {
 	w.Must(w.host.Drives.Write(first, []byte(tenantData), 0))
 }
 
+// releaseGPU deletes a server whose GPU is then cleaned by command, until restore is called.
+func (w *world) releaseGPU(command func(context.Context) error) (restore func()) {
+	var isReplaced atomic.Bool
+	run := func(ctx context.Context, _ []string) (string, error) {
+		if isReplaced.Load() {
+			return "", command(ctx)
+		}
+		return "", nil
+	}
+	h := describeGPUs(withCleanup)
+	h.Adjust = func(e *agentcmd.Embedding) {
+		e.WrapHost = func(host drivers.Host) drivers.Host {
+			host.RunCleanup = run
+			return host
+		}
+	}
+	w.addHost(h)
+	s := w.bootOnFirst()
+	isReplaced.Store(true)
+	s.Delete()
+	return func() { isReplaced.Store(false) }
+}
+
 var cleanupScenarios = []scenario{
+	{"command of a GPU is repeated", "erase_failed", func(w *world) {
+		w.allow(remedy.RemoveCause, w.releaseGPU(func(context.Context) error { return errors.New("exit status 3") }))
+		w.expectFree(first, second, third)
+	}},
+	{"drive dies after its failed erase", "card_lost erase_failed", func(w *world) {
+		w.failErase()
+		w.host.PullDrive(first)
+		w.confirm(remedy.DeviceIsGone)
+	}},
 	{"server gets its drive back", "erase_waiting drive", func(w *world) {
 		s := w.bootOnDrive()
 		w.Must(s.DeleteARQs())

@@ -144,9 +144,13 @@ func describeGPUs(keys string) testcloud.Hardware {
 }
 
 func (w *world) addHost(h testcloud.Hardware) {
+	adjust := h.Adjust
 	h.Adjust = func(e *agentcmd.Embedding) {
 		w.agentMetrics = prometheus.NewRegistry()
 		e.Registry = w.agentMetrics
+		if adjust != nil {
+			adjust(e)
+		}
 	}
 	w.host = w.AddHost("cn1", h)
 }
