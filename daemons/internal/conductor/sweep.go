@@ -18,7 +18,6 @@ type Sweeps interface {
 	Abandon(ctx context.Context, stuck arq.Request) (arq.Request, error)
 	Unnotified(ctx context.Context, since time.Time) ([]arq.Request, error)
 	PendingCleanups(ctx context.Context) ([]store.PendingCleanup, error)
-	BlockedCleanups(ctx context.Context) ([]string, error)
 	// Drives counts the NVMe devices.
 	Drives(ctx context.Context) (int, error)
 	LeakedHandles(ctx context.Context, before time.Time) ([]store.LeakedHandle, error)

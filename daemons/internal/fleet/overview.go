@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
@@ -152,14 +153,17 @@ func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 // and appear to run meanwhile. If the agent dies, the leases expire, and the cleanups that have begun become overdue.
 func (h *Host) isQueued(d *Device) bool {
 	isAbandoned := d.Erase.DeviceState == reconcile.StateCleaning && !d.Erase.Running
-	if !store.IsCleanedInTurn(d.Type) || d.Erase.Waiting != "" || isAbandoned {
+	if !d.isCleanedInTurn() || d.Erase.Waiting != "" || isAbandoned {
 		return false
 	}
 	return slices.ContainsFunc(h.Devices, func(other Device) bool {
 		hasBegun := other.Erase != nil && other.Erase.DeviceState == reconcile.StateCleaning
-		return hasBegun && other.UUID != d.UUID && store.IsCleanedInTurn(other.Type)
+		return hasBegun && other.UUID != d.UUID && other.isCleanedInTurn()
 	})
 }
+
+// isCleanedInTurn holds for cleanup commands, which wait for each other on their host, but not for NVMe drives.
+func (d *Device) isCleanedInTurn() bool { return d.Type == pci.DeviceType }
 
 func (h *Host) addProblem(address string, reason Reason) {
 	if !h.HasProblem(address, reason) {

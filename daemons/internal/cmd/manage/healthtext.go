@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
@@ -79,6 +80,13 @@ func (r healthReport) writeAdvice(b *strings.Builder, group []fleet.Problem) {
 }
 
 func adviseOnDetails(p fleet.Problem) remedy.Step {
+	var address hardware.Address
+	isPCI := address.UnmarshalText([]byte(p.Address)) == nil
+	isKnownCard := len(p.Devices) > 0 || p.Code == fleet.CodeLost
+	mayBePort := p.Code == fleet.CodePCIErrors && len(p.Devices) > 1
+	if isPCI && isKnownCard && !mayBePort {
+		return remedy.Manage("device", "show", p.Host, p.Address)
+	}
 	return remedy.Manage("host", "show", p.Host)
 }
 

@@ -126,10 +126,10 @@ func holds(qs []arq.Request, q arq.Request) bool {
 
 func (f *fixture) wantCleanupBlocked(device string, want bool) {
 	f.Helper()
-	blocked, err := f.BlockedCleanups(f.ctx)
+	fleet, err := f.Fleet(f.ctx, store.FleetQuery{ForDisplay: true})
 	f.ok(err)
-	if slices.Contains(blocked, device) != want {
-		f.Errorf("got the blocked cleanups %q, want %s listed: %t", blocked, device, want)
+	if _, isBlocked := fleet.EraseWaits[device]; isBlocked != want {
+		f.Errorf("got the blocked cleanups %q, want %s listed: %t", fleet.EraseWaits, device, want)
 	}
 }
 

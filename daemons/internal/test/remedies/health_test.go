@@ -1,6 +1,7 @@
 package remedies_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +32,8 @@ func (w *world) listStoredProblems() (problems []fleet.Problem) {
 	return problems
 }
 
+var detailsCommand = regexp.MustCompile("Details: run `cyborg-manage (.*)`")
+
 // checkHealth checks that "health" shows no fault twice, and prints the whole remedy.
 func (w *world) checkHealth() {
 	w.Helper()
@@ -43,8 +46,14 @@ func (w *world) checkHealth() {
 			ways = append(ways, way.Lines()...)
 		}
 	}
-	if shown := w.wantHealth(wantCode, ways...); len(urgent) > w.faults {
+	shown := w.wantHealth(wantCode, ways...)
+	if len(urgent) > w.faults {
 		w.Errorf("health prints:\n%s\nwant at most %d problems", shown, w.faults)
+	}
+	for _, match := range detailsCommand.FindAllStringSubmatch(shown, -1) {
+		if out := w.Manage(strings.Fields(match[1])...); out.Code != 0 {
+			w.Errorf("%s: %+v, want success", match[1], out)
+		}
 	}
 }
 
