@@ -30,6 +30,9 @@ func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 	}
 	var candidates []Candidate
 	for _, o := range drives {
+		if m.followUnlisted(ctx, o) {
+			o = m.observe(ctx, o.match, m.lastSnapshot().Entries, freshSnapshot)
+		}
 		m.noteUnlistedOwner(ctx, o)
 		if m.needsPlan(o) {
 			if err := m.planErase(ctx, o); err != nil { // the previous plan stays in force

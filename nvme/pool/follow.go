@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"os"
@@ -109,14 +110,67 @@ func planMoves(saved map[location]checkpoint, listings map[string]listing) map[l
 
 // isMoveContradicted reports whether the drives themselves show that the ledger is out of date, as a restored one can be.
 func (m *Manager) isMoveContradicted(from, to location) bool {
-	if occupant, _ := m.cfg.findDrive(to.address); occupant.Serial != "" { // an error is no evidence
-		return occupant.Serial != to.serial
+	if occupant := m.findSerial(to.address); occupant != "" {
+		return occupant != to.serial
 	}
-	remaining, _ := m.cfg.findDrive(from.address)
-	if remaining.Serial != "" {
-		return remaining.Serial == from.serial
+	if remaining := m.findSerial(from.address); remaining != "" {
+		return remaining == from.serial
 	}
 	return m.leadsToVacantSlot(from, to)
+}
+
+// findSerial returns the serial number of the drive at an address, or "". A drive that a guest uses is known until it is replugged.
+func (m *Manager) findSerial(address string) string {
+	if drive, _ := m.cfg.findDrive(address); drive.Serial != "" { // an error is no evidence
+		return drive.Serial
+	}
+	return m.dir.findPlugged(address, m.cfg.Machine.Plugged(address)).Serial
+}
+
+// followUnlisted moves the directory of a drive that has an owner, and has changed its address without the ledger. The drive
+// then returns to the ledger as it would at its former address, so that its owner can get it back.
+func (m *Manager) followUnlisted(ctx context.Context, o *observation) (hasMoved bool) {
+	entries := m.lastSnapshot().Entries
+	isUnlisted := entries != nil && !o.isInLedger()
+	if !isUnlisted || !m.isRunning() || !m.canExamine(o) {
+		return false
+	}
+	isIdentified := o.current.Serial != "" && m.identityObstacle(o) == ""
+	if !isIdentified || m.dir.isAdopted(o.location()) {
+		return false
+	}
+	newest := o.saved
+	for _, l := range m.formerLocations(ctx, o.location()) {
+		address, _ := pci.ParseAddress(l.address)                        // formerLocations has parsed it
+		if e := entries[address]; e.Held && e.Drive.Serial == l.serial { // the directory follows that entry
+			return false
+		}
+		former, err := m.dir.load(l)
+		isSameController := err == nil && former.Model == o.current.Model && address.Function == o.address.Function
+		if isSameController && former.lastChange().After(newest.lastChange()) {
+			newest = former
+		}
+	}
+	hasOwnerElsewhere := newest.location() != o.location() && len(newest.Tenancies) > 0
+	if !hasOwnerElsewhere || !newest.canEnterLedger() || m.mayBeOtherDrive(o, &newest) {
+		return false
+	}
+	if err := m.moveDirectories(map[location]location{newest.location(): o.location()}); err != nil {
+		m.log.Warn("cannot move drive state to the drive's new address; will retry", "error", err)
+		return false
+	}
+	if newest.Device != "" { // a free entry remains at the former address, and must not look clean if the drive moves back
+		m.commitOrLog(&newest, stateRestored())
+	}
+	return true
+}
+
+// mayBeOtherDrive reports whether a checkpoint may belong to another function with the drive's serial number. An unselected port
+// of the same drive has no checkpoint.
+func (m *Manager) mayBeOtherDrive(o *observation, c *checkpoint) bool {
+	hasOnlyIdlePorts := c.reportsControllers(false) && !slices.ContainsFunc(m.otherControllers(o), m.isAssignable)
+	hasTwin := m.hasDuplicate(o) && !hasOnlyIdlePorts
+	return o.rule.hasDuplicateSerials || hasTwin
 }
 
 // leadsToVacantSlot reports whether a move would take the state from a function that exists to one that does not. A drive
