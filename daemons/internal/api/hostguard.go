@@ -61,8 +61,8 @@ func (c *call) explainDecision(instance string, decision arq.AttachDecision, err
 	case arq.AttachWrongDevice:
 		c.Log.ErrorContext(ctx, "ARQ listing refused: another device may be at the address of an ARQ", "instance", instance, "cause", err,
 			"remedy", "cyborg-manage audit")
-		return refuse(http.StatusConflict, "A device of instance %s is not at its PCI address any more, or its replacement is not clean yet."+
-			" An administrator must run: cyborg-manage audit", instance)
+		return refuse(http.StatusConflict, "A device of instance %s is not at its PCI address any more or has gone to another server,"+
+			" or its replacement is not clean yet. An administrator must run: cyborg-manage audit", instance)
 	default:
 		return &fault{status: http.StatusServiceUnavailable, err: err, text: fmt.Sprintf("Nova and Placement cannot confirm that instance %s"+
 			" is on the host of its ARQs. Try again later. After a failed evacuation an administrator must run: %s", instance, remedy)}

@@ -22,8 +22,13 @@ type Restoration struct {
 	Current []arq.Request
 	// Observed means that Devices come from the host and Placement, because the database has lost their bind records.
 	Observed bool
-	// Replaced lists the UUIDs of the attach handles that the instance has left by a replacement which such a database lacks.
+	// Replaced lists the UUIDs of the attach handles that the instance leaves for a spare, or has left by a replacement which
+	// such a database lacks.
 	Replaced []string
+	// Spares lists the UUIDs of the attach handles in Devices that are new to the instance. They must pass the checks of a bind.
+	Spares []string
+	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree. That outranks another guest's definition.
+	Confirmed []string
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder
 	Audit  AuditEntry
@@ -83,7 +88,7 @@ func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err e
 }
 
 func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err error) {
-	if err := t.appendAudit(ctx, r.Audit); err != nil {
+	if err := t.appendDevicesAudit(ctx, r.Audit, r.Devices); err != nil {
 		return out, err
 	}
 	hosts, err := t.lockRestoredHosts(ctx, r)
@@ -121,13 +126,8 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 		}
 		out.Released = append(out.Released, released)
 	}
-	for _, a := range r.Devices {
-		if slices.ContainsFunc(current, a.Describes) {
-			continue
-		}
-		if err := t.rebind(ctx, r, a); err != nil {
-			return out, err
-		}
+	if err := t.rebindInOrder(ctx, r, current); err != nil {
+		return out, err
 	}
 	if err := t.checkRestoredConflicts(ctx, r, hosts); err != nil {
 		return out, err
@@ -140,6 +140,15 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 		return out, &RestoreError{Reason: fmt.Sprintf("%s; see cyborg-manage host show %s", mismatch, r.Hostname)}
 	}
 	return out, err
+}
+
+// overrulesGuest reports whether the evidence for a restoration outranks another guest's definition. That is so if the definition
+// is uncertain, or if it names a confirmed drive, which shows that it is outdated.
+func (r Restoration) overrulesGuest(h *Host, instance string) bool {
+	isConfirmedAndDefined := func(d reconcile.Device) bool {
+		return slices.Contains(r.Confirmed, d.UUID) && slices.Contains(h.Hardware.ListGuestsOf(&d), instance)
+	}
+	return h.Hardware.IsUncertainGuest(instance) || slices.ContainsFunc(h.Devices, isConfirmedAndDefined)
 }
 
 func isSameRequests(a, b []arq.Request) bool {
@@ -173,6 +182,8 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a BindRecord) error {
 		return refuseRestore(a, "was requested with a device profile that has been deleted")
 	case a.BitstreamID != "" && h.BitstreamID != a.BitstreamID:
 		return refuseRestore(a, "has been reprogrammed; it carried image "+a.BitstreamID)
+	case slices.Contains(r.Spares, a.HandleUUID):
+		return t.bindSpare(ctx, r, a)
 	case r.Observed:
 		err = t.takeObservedHandle(ctx, a, h)
 	case h.NeedsCleanup:
@@ -196,6 +207,26 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a BindRecord) error {
 		return err
 	}
 	return t.recordBind(ctx, q)
+}
+
+// bindSpare creates an ARQ and binds it to a free device.
+func (t *tx) bindSpare(ctx context.Context, r Restoration, a BindRecord) error {
+	id := uuid.NewString()
+	if err := t.insert(ctx, "extended_accelerator_requests", "uuid, state, substate, project_id, device_profile_id, device_profile_group_id,"+
+		" hostname, instance_uuid, created_at", [][]any{{
+		id, string(arq.Unbound), "Initial", null(r.ProjectID), a.ProfileID, a.GroupID, r.Hostname, r.InstanceUUID, t.now(),
+	}}); err != nil {
+		return err
+	}
+	q, err := t.readRequest(ctx, id)
+	if err != nil {
+		return err
+	}
+	err = t.bindReplacement(ctx, q, a.ProviderUUID)
+	if refusal, isRefused := errors.AsType[*RestoreError](err); isRefused {
+		return refuseRestore(a, "cannot be a spare, which must be free and clean: "+refusal.Reason)
+	}
+	return err
 }
 
 // reclaimDrive moves an untouched drive back to allocated. Skipping the pending erase

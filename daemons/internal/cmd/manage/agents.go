@@ -42,7 +42,9 @@ func (l *agentLink) close() {
 
 // askHost waits for a silent agent only once. An agent that answers is asked again, because its view changes.
 func (l *agentLink) askHost(ctx context.Context, host string) (instances.HostView, error) {
-	view := instances.HostView{Guests: map[string][]string{}, Uncertain: map[string][][]string{}, Owners: map[string]string{}}
+	view := instances.HostView{
+		Guests: map[string][]string{}, Uncertain: map[string][][]string{}, Owners: map[string]string{}, Serials: map[string]string{},
+	}
 	plane, err := l.connect()
 	if _, isSilent := l.silent.Load(host); isSilent || err != nil {
 		return view, cmp.Or(err, context.DeadlineExceeded)
@@ -55,8 +57,11 @@ func (l *agentLink) askHost(ctx context.Context, host string) (instances.HostVie
 		l.silent.Store(host, true)
 	}
 	for _, d := range drives {
-		if guestsErr == nil { // an agent without that method reports no owners either
+		if d.Device == "" {
+			view.Unlisted = append(view.Unlisted, instances.UnlistedDrive{Address: d.Address, Owner: d.Owner, Reason: d.Reason})
+		} else if guestsErr == nil { // an agent without that method reports no owners either
 			view.Owners[d.Device] = strings.ToLower(d.Owner)
+			view.Serials[d.Device] = d.Serial
 		}
 	}
 	err = cmp.Or(drivesErr, guestsErr)

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
@@ -30,6 +28,7 @@ func (t Tool) arqRestoreCommand() cli.Command {
 		Flags: changeFlags(
 			cli.BoolFlag("all", "restore every server whose ARQs or allocation the audit finds missing or outdated"),
 			cli.StringFlag("device LIST", "PCI addresses, or UUIDs of devices or attach handles, that the server has, separated by commas"),
+			cli.StringFlag("spare SPARES", "free devices, listed as for --device, that a stopped server gets in place of dead ones"),
 		),
 		MaxArgs: 1, Run: t.runActions((*session).checkRestoreArgs, (*session).connectPlacement, (*session).openStore, (*session).assemble, (*session).restoreARQs),
 	}
@@ -38,11 +37,11 @@ func (t Tool) arqRestoreCommand() cli.Command {
 func (s *session) checkRestoreArgs(context.Context) error {
 	switch all := s.Bool("all"); {
 	case all == (len(s.Args) == 1):
-		return cli.Usagef("give either an instance UUID or --all")
+		return cli.Usagef("give either a server or --all")
 	case all && s.String("device") != "":
-		return cli.Usagef("--device needs an instance UUID")
-	case !all && uuid.Validate(s.Args[0]) != nil:
-		return cli.Usagef("%q is not an instance UUID", s.Args[0])
+		return cli.Usagef("--device needs a server's name or UUID")
+	case all && s.String("spare") != "":
+		return cli.Usagef("--spare needs a server's name or UUID")
 	}
 	return nil
 }
@@ -92,7 +91,10 @@ func (s *session) restoreARQs(ctx context.Context) error {
 }
 
 func (r *restoreRun) restoreNamed(ctx context.Context) error {
-	instance := uuid.MustParse(r.Args[0]).String()
+	instance, err := r.resolveServer(ctx, r.Args[0])
+	if err != nil {
+		return err
+	}
 	if err := r.restoreServer(ctx, instance); err != nil || r.isDryRun() {
 		return err
 	}
@@ -138,7 +140,7 @@ func (r *restoreRun) restoreServer(ctx context.Context, instance string) error {
 	restorer := instances.Restorer{Store: r.store, Cloud: r.plane.Cloud, Capacity: r.plane.Capacity, AskHost: r.askHost}
 	result, err := restorer.Restore(ctx, instances.Order{
 		Instance: instance, Audit: r.newAuditEntry("arq restore", instance, r.String("reason")), DryRun: r.isDryRun(),
-		Devices: r.resolveHandles(ctx, strings.FieldsFunc(r.String("device"), func(c rune) bool { return c == ',' || c == ' ' })),
+		Devices: r.resolveList(ctx, "device"), Spares: r.resolveList(ctx, "spare"),
 	})
 	r.writeResult(result)
 	r.addServer(instance, result, err)
@@ -152,6 +154,11 @@ func (r *restoreRun) restoreServer(ctx context.Context, instance string) error {
 		return fmt.Errorf("the ARQs are restored, but a mediated device is missing; run %s arq restore %s when the agent is reachable: %w", Program, instance, err)
 	}
 	return nil
+}
+
+// resolveList returns the names of the attach handles in a flag's value.
+func (r *restoreRun) resolveList(ctx context.Context, flag string) []string {
+	return r.resolveHandles(ctx, strings.FieldsFunc(r.String(flag), func(c rune) bool { return c == ',' || c == ' ' }))
 }
 
 func (r *restoreRun) addServer(instance string, result instances.Result, failure error) {

@@ -79,7 +79,7 @@ func TestRestoreRecreatesAMediatedDeviceAfterItsRemoval(t *testing.T) {
 		serveEndpoint(w.T, w.Bus, host, agent)
 
 		removal := w.bindAndDeleteVGPU(host)
-		w.wantManageOutput(2, "not an instance UUID", "arq", "restore", "web-1")
+		w.wantManageOutput(1, "no server is named", "arq", "restore", "web-1")
 		w.wantManageOutput(1, "has not removed a mediated device", "arq", "restore", strandedServer)
 		w.Must(w.Store.EndStep(w.Context(), removal, ""))
 		w.wantManageOutput(0, "nothing was changed", "arq", "restore", strandedServer, "--dry-run")

@@ -47,7 +47,7 @@ func (x *exchange) readServer(ctx context.Context, h holding) (err error) {
 
 // readDevice reads the failed device, and checks that the stored facts about it can be trusted.
 func (x *exchange) readDevice(ctx context.Context) (err error) {
-	if x.site, err = x.readHost(ctx); err != nil {
+	if x.site, err = x.readHost(ctx, x.Host); err != nil {
 		return err
 	}
 	renames, err := x.Store.ListRenames(ctx, x.Host)

@@ -18,11 +18,15 @@ type GuardStore interface {
 	BindHistory(ctx context.Context, instance string) ([]store.BindRecord, error)
 	HasExtensions(ctx context.Context) (bool, error)
 	FindWrongDevice(ctx context.Context, bound []arq.Request) (m *hardware.Mismatch, hasMoved bool, err error)
+	FindRival(ctx context.Context, bound []arq.Request) (*store.Rival, error)
+	ListRenames(ctx context.Context, host string) ([]hardware.Rename, error)
+	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
 }
 
 // Guard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination of
-// a move. It also checks that their addresses still have their devices. It caches nothing, because an evacuation can
-// fail at any moment. Checking a healthy instance takes one request to Nova. Without Placement, only the addresses are checked.
+// a move. It also checks that their addresses still have their devices, and that those have not gone to another instance.
+// It caches nothing, because an evacuation can fail at any moment. Checking a healthy instance takes one request to Nova,
+// and one to Placement if it has cards and is not being built. Without Placement, only the addresses are checked.
 type Guard struct {
 	Store GuardStore
 	Cloud Cloud
@@ -58,6 +62,9 @@ func (g Guard) Check(ctx context.Context, instance string, requests []arq.Reques
 		decision, err = checkWrongDevice(server, mismatch)
 	default:
 		decision, err = g.checkHost(ctx, server)
+	}
+	if decision == arq.AttachAllowed {
+		decision, err = g.checkRivals(ctx, server)
 	}
 	if decision != arq.AttachAllowed && server.isShelving() {
 		concealed = g.listUntrusted(ctx, server)

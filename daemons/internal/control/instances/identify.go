@@ -18,7 +18,14 @@ type HostView struct {
 	Uncertain map[string][][]string
 	// Owners holds the instance whose data is on each NVMe drive, by device UUID. It is "" if none is recorded.
 	Owners map[string]string
+	// Serials holds the serial number of the drive that Owners describes. It differs from the stored one if that drive has left.
+	Serials map[string]string
+	// Unlisted holds the selected drives that have no device.
+	Unlisted []UnlistedDrive
 }
+
+// UnlistedDrive is a drive that the agent does not report. Owner is as in [HostView.Owners].
+type UnlistedDrive struct{ Address, Owner, Reason string }
 
 // ListUsers returns the instances whose definitions have an attach handle.
 func (v HostView) ListUsers(h reconcile.Handle) (users []string) {

@@ -15,12 +15,12 @@ import (
 // hasLostReplacement reports whether the database predates a [Restorer.Replace], which Nova's timeline does not show. That
 // is so if the server uses a device that the database has never given it.
 func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
-	rows, err := r.Store.Fleet(ctx, store.FleetQuery{Host: r.Host})
+	host := r.site.Host
+	rival, err := Guard{Store: r.Store, Cloud: r.Cloud}.findRival(ctx, filterBound(r.plan.Current))
 	if err != nil {
 		return false, err
 	}
-	host := rows.OnlyHost()
-	if !r.isRecordQuestioned(host) {
+	if rival == nil && !r.isRecordQuestioned(host) {
 		return false, nil
 	}
 	history, err := r.Store.BindHistory(ctx, r.server.ID)
@@ -33,10 +33,15 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 	r.readView(ctx)
 	isConfirmed := slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
 		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
-		return !wasBound && r.isUseConfirmed(host, &d)
+		isNamedInstead := rival != nil && hasNamedDeployable(&d, slices.Concat(r.Devices, r.Spares)) // the rival is the second witness
+		return !wasBound && (isNamedInstead || r.isUseConfirmed(host, &d))
 	})
 	if isConfirmed {
 		return true, nil
+	}
+	if rival != nil {
+		return false, refuse("%s; name all the devices that it has now with --device; %s; if its ARQs are right, restore or hard-reboot that instance first",
+			rival, r.adviseSpare())
 	}
 	return false, r.checkUnrecordedAllocations(host)
 }
@@ -46,15 +51,20 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
 	instance := strings.ToLower(r.server.ID)
 	readings := slices.Concat(r.view.Guests[instance], slices.Concat(r.view.Uncertain[instance]...))
-	omitsRecorded := slices.ContainsFunc(listHandles(host.Devices), func(h *reconcile.Handle) bool {
-		isRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
-		return isRecorded && !slices.ContainsFunc(r.Devices, namesHandle(*h))
+	omitsRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool {
+		return !slices.ContainsFunc(listHandles(host.Devices), func(h *reconcile.Handle) bool {
+			return h.UUID == a.HandleUUID && slices.ContainsFunc(r.Devices, namesHandle(*h))
+		})
 	})
+	lacksDefinition := r.isViewPartial || len(readings) == 0
 	isRecordConfirmed := len(r.Devices) > 0 && !omitsRecorded
 	for _, d := range host.Devices {
+		if r.site.isDead(&d) || hasNamedDeployable(&d, r.Spares) {
+			continue
+		}
 		for _, p := range d.Deployables {
 			isUnrecorded := r.record.units[p.Provider()] > 0 && !r.record.hasProvider(p.Provider())
-			mayBeUsed := r.isViewPartial || hasNamedHandle(&p, readings)
+			mayBeUsed := lacksDefinition || hasNamedHandle(&p, readings) || r.view.Owners[d.UUID] == instance
 			isOverruled := isRecordConfirmed && !hasNamedHandle(&p, r.Devices)
 			if isUnrecorded && mayBeUsed && !isOverruled {
 				return refuse("Placement gives it %s, which its record lacks; start its agent, end any problem address_changed, "+
@@ -84,8 +94,7 @@ func (r *restoration) isUseConfirmed(host *store.Host, d *reconcile.Device) bool
 	alternatives, isUncertain := r.view.Uncertain[instance]
 	if d.Type == arq.DeviceTypeNVMe {
 		names := slices.Concat(r.Devices, defined, slices.Concat(alternatives...))
-		isNamed := func(p reconcile.Deployable) bool { return hasNamedHandle(&p, names) }
-		return r.view.Owners[d.UUID] == instance && slices.ContainsFunc(d.Deployables, isNamed)
+		return r.view.Owners[d.UUID] == instance && hasNamedDeployable(d, names)
 	}
 	if len(host.Hardware.Mismatches) > 0 { // both witnesses may mean the card that had the address before
 		return false
@@ -96,7 +105,7 @@ func (r *restoration) isUseConfirmed(host *store.Host, d *reconcile.Device) bool
 		if !hasNamedHandle(&p, r.Devices) {
 			return isAllocated && isDefined && !isUncertain
 		}
-		lacksReliableDefinition := isUncertain || r.isViewPartial
+		lacksReliableDefinition := isUncertain || r.isViewPartial || len(defined) == 0
 		return isDefined || (isAllocated && lacksReliableDefinition)
 	})
 }
@@ -122,11 +131,16 @@ func (r *restoration) rebuildReplaced(ctx context.Context) error {
 	if err := r.rebuild(ctx); err != nil {
 		return err
 	}
+	r.markReplaced()
+	return nil
+}
+
+// markReplaced protects the data on the recorded drives that the plan lacks.
+func (r *restoration) markReplaced() {
 	for _, former := range r.record.devices {
 		isKept := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == former.HandleUUID })
 		if !isKept {
 			r.plan.Replaced = append(r.plan.Replaced, former.HandleUUID)
 		}
 	}
-	return nil
 }

@@ -3,6 +3,7 @@ package instances_test
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +27,13 @@ func TestReplacedCardStaysWithItsNextServerAfterARestore(t *testing.T) {
 	for name, c := range map[string]struct {
 		keys              string
 		restoresPlacement bool
-	}{"plain": {"", false}, "cleaned": {cleanupKey, false}, "with Placement": {"", true}} {
+		lacksDefinitions  bool
+	}{
+		"plain": {}, "cleaned": {keys: cleanupKey},
+		"only the definitions know": {restoresPlacement: true},
+		"only Placement knows":      {lacksDefinitions: true},
+		"only the agent knows":      {keys: cleanupKey, restoresPlacement: true, lacksDefinitions: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			runCards(t, c.keys, listGPUs("1b slot=1", "1c slot=2"), func(b bay) {
 				s := b.bootStopped(b.at("1b"))
@@ -39,14 +46,23 @@ func TestReplacedCardStaysWithItsNextServerAfterARestore(t *testing.T) {
 				b.mustManage("device", "enable", "cn1", onBus("1b"))
 				next := b.bootStopped(b.at("1b"))
 
+				if c.lacksDefinitions {
+					s.UndefineGuest()
+					next.UndefineGuest()
+				}
 				restore()
 				if c.restoresPlacement {
 					restorePlacement()
 				}
 				b.host.StartAgent()
 				b.Pass(3 * time.Minute)
-				if c.restoresPlacement {
+				if got, err := s.Start(); err == nil || !strings.Contains(err.Error(), "gone to another server") {
+					b.Errorf("a start attaches %v (%v), want a refusal", got, err)
+				}
+				if c.restoresPlacement || c.lacksDefinitions {
+					b.wantRestoreError("has since gone to instance "+next.ID, s)
 					b.mustManage("arq", "restore", s.ID, "--device", onBus("1c"))
+					b.mustManage("arq", "restore", next.ID, "--device", onBus("1b"))
 				}
 				b.Manage("arq", "restore", "--all") // refuses the next server if it comes first
 				b.mustManage("arq", "restore", "--all")
@@ -109,8 +125,8 @@ func TestReplacementOfADriveSurvivesARestore(t *testing.T) {
 				b.host.StartAgent()
 				b.Pass(3 * time.Minute)
 				if c.address == failedBay {
-					b.wantReplaceError("repeat the command", failedBay, "--wait", "0", "--with", failedBay)
-					b.Pass(10 * time.Minute)
+					b.wantRestoreError("repeat the command", s)
+					b.Pass(3 * time.Minute)
 					b.mustManage("arq", "restore", s.ID, "--device", failedBay+","+healthyBay)
 				} else {
 					b.mustManage("arq", "restore", "--all")

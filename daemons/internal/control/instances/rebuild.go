@@ -19,11 +19,7 @@ import (
 
 // rebuild plans the ARQs of a server whose record is missing or outdated, as after the database was restored.
 func (r *restoration) rebuild(ctx context.Context) error {
-	rows, err := r.Store.Fleet(ctx, store.FleetQuery{Host: r.Host, Traits: true})
-	if err != nil {
-		return err
-	}
-	facts := &rows.OnlyHost().HostFacts
+	facts := &r.site.HostFacts
 	if len(facts.Devices) == 0 {
 		return refuse("host %s has not reported any device; start its cyborg-agent", r.Host)
 	}
@@ -41,17 +37,28 @@ func (r *restoration) rebuild(ctx context.Context) error {
 	if !hasProfile {
 		return refuse("device profile %s of its flavor does not exist; create it again", r.server.Flavor.Profile())
 	}
+	r.plan.Confirmed = r.listConfirmedDrives()
+	if len(r.spares) > 0 {
+		r.addSparesToClues(&c)
+	} else if len(r.plan.Confirmed) > 0 {
+		c.dropOtherDrives(r.Devices)
+	}
+	r.warnOfUnlistedDrives()
 	if r.plan.Devices, err = c.identify(); err != nil {
 		if refusal := r.explainNoARQs(); refusal != nil {
 			r.exposed = nil
 			return refusal
 		}
-		return fmt.Errorf("%w; name its devices with --device, or delete it, which erases its drives", err)
+		return fmt.Errorf("%w; name its devices with --device; %s; or delete the server, which erases its drives", err, r.adviseSpare())
 	}
 	for i := range r.plan.Devices {
 		r.plan.Devices[i].InstanceUUID, r.plan.Devices[i].Hostname = r.server.ID, r.Host
 	}
+	sortAsDefined(r.plan.Devices, facts.Devices, r.view.Guests[c.instance])
 	r.plan.Observed = true
+	if len(r.spares) > 0 && !r.record.isOutdated {
+		r.markReplaced()
+	}
 	if err := r.checkNamedDevices(ctx, &c); err != nil {
 		return err
 	}
@@ -60,10 +67,8 @@ func (r *restoration) rebuild(ctx context.Context) error {
 
 func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Device) (c clues, err error) {
 	c = clues{instance: strings.ToLower(r.server.ID), devices: devices, units: r.record.units, named: slices.Clone(r.Devices)}
-	for _, name := range r.Devices {
-		if !slices.ContainsFunc(listHandles(devices), func(h *reconcile.Handle) bool { return namesHandle(*h)(name) }) {
-			return c, fmt.Errorf("host %s has no attach handle with the address or UUID %q", r.Host, name)
-		}
+	if err := r.checkNames(ctx, r.Devices); err != nil {
+		return c, err
 	}
 	if c.profiles, err = r.Store.Profiles(ctx); err != nil {
 		return c, err
@@ -80,6 +85,22 @@ func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Devi
 	}
 	err = r.addDefinition(ctx, &c)
 	return c, err
+}
+
+// checkNames fails unless each of the operator's names is that of an attach handle.
+func (r *restoration) checkNames(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if slices.ContainsFunc(listHandles(r.site.Devices), func(h *reconcile.Handle) bool { return namesHandle(*h)(name) }) {
+			continue
+		}
+		r.readView(ctx)
+		advice := "see cyborg-manage host show " + r.Host + "; " + r.adviseSpare()
+		if i := slices.IndexFunc(r.view.Unlisted, func(d UnlistedDrive) bool { return d.Address == name }); i >= 0 {
+			advice = "the agent has not reported that drive: " + cmp.Or(r.view.Unlisted[i].Reason, "wait for its next report")
+		}
+		return fmt.Errorf("host %s has no attach handle with the address or UUID %q; %s", r.Host, name, advice)
+	}
+	return nil
 }
 
 func listHandles(devices []reconcile.Device) (handles []*reconcile.Handle) {
@@ -148,8 +169,7 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 			return err
 		}
 		if r.isOverruled(instance, rec) {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("--device overrules Placement, which gives one of the devices to server %s;"+
-				" find and restore that server's devices before you start either", instance))
+			r.warnOfOverruled(instance)
 			return nil
 		}
 		return refuse("server %s on the same host has one of its devices, or a conflicting one", instance)
@@ -190,7 +210,7 @@ func (r *restoration) findStaleAllocations(ctx context.Context, repair allocatio
 				if lacking <= 0 {
 					break
 				}
-				if err := r.checkHasLeft(ctx, other); err != nil {
+				if err := r.checkAllocationIsStale(ctx, other, provider); err != nil {
 					refusal = err
 					continue
 				}
@@ -202,6 +222,24 @@ func (r *restoration) findStaleAllocations(ctx context.Context, repair allocatio
 		}
 	}
 	return stale, nil
+}
+
+// checkAllocationIsStale is [restoration.checkHasLeft] for the allocation of one provider. A provider is named after an address,
+// so a drive's recorded owner outranks it.
+func (r *restoration) checkAllocationIsStale(ctx context.Context, other, provider string) error {
+	isOwnDrive := func(a store.BindRecord) bool {
+		return a.ProviderUUID == provider && slices.Contains(r.plan.Confirmed, a.DeviceUUID)
+	}
+	if slices.ContainsFunc(r.plan.Devices, isOwnDrive) {
+		r.warnOfOverruled(other)
+		return nil
+	}
+	return r.checkHasLeft(ctx, other)
+}
+
+func (r *restoration) warnOfOverruled(other string) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf("--device overrules Placement, which gives one of the devices to server %s;"+
+		" find and restore that server's devices before you start either", other))
 }
 
 func (r Restorer) dropAllocations(ctx context.Context, instance string, providers []string) error {

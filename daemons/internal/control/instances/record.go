@@ -42,6 +42,8 @@ type record struct {
 	direct []directUnits
 }
 
+func (r record) needsRebuild() bool { return r.isOutdated || !r.isComplete }
+
 func (r record) hasProvider(id string) bool {
 	return slices.ContainsFunc(r.devices, func(a store.BindRecord) bool { return a.ProviderUUID == id })
 }

@@ -113,18 +113,18 @@ func (r Restorer) Replace(ctx context.Context, o ReplacementOrder) ([]Exchange, 
 	}
 }
 
-func (r *replacement) readHost(ctx context.Context) (*repairSite, error) {
-	rows, err := r.Store.Fleet(ctx, store.FleetQuery{Host: r.Host, Traits: true})
+func (r Restorer) readHost(ctx context.Context, host string) (*repairSite, error) {
+	rows, err := r.Store.Fleet(ctx, store.FleetQuery{Host: host, Traits: true})
 	if err != nil {
 		return nil, err
 	}
-	record, err := r.Store.HardwareRecord(ctx, r.Host)
-	return &repairSite{Host: rows.OnlyHost(), cardOf: record.CardOf}, err
+	record, err := r.Store.HardwareRecord(ctx, host)
+	return &repairSite{Host: rows.OnlyHost(), cardOf: record.CardOf}, store.IgnoreNoExtensions(err)
 }
 
 // listHoldings returns the holdings of the selected devices that have failed.
 func (r *replacement) listHoldings(ctx context.Context) ([]holding, error) {
-	site, err := r.readHost(ctx)
+	site, err := r.readHost(ctx, r.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (x *exchange) newAuditEntry(step string) store.AuditEntry {
 	return e
 }
 
-// repairSite is one reading of the host of a replacement.
+// repairSite is one reading of the host of a replacement or a restoration.
 type repairSite struct {
 	*store.Host
 	cardOf func(hardware.Address) hardware.Address
@@ -219,14 +219,21 @@ func (s *repairSite) listHoldings(d *reconcile.Device, instance string) (all []h
 
 // hasFailed reports whether the host or an operator has found a device unusable.
 func (s *repairSite) hasFailed(d *reconcile.Device) bool {
+	return d.Status == reconcile.StatusMaintaining || s.findDoubt(d) != nil || s.isDead(d)
+}
+
+// isDead reports whether the host has found a device absent or unusable. A device that may only have moved is not dead.
+func (s *repairSite) isDead(d *reconcile.Device) bool {
+	if s.findDoubt(d) != nil {
+		return false
+	}
 	addresses := hardware.ListAddresses(d)
 	isUnusable := func(f hardware.Finding) bool { return f.Code.IsUnusable() && slices.Contains(addresses, f.Address) }
 	isUnreported := func(p reconcile.Problem) bool {
 		address, ok := hardware.ParseAddress(p.Device)
 		return ok && s.includes(address, addresses) && isFailure(p.Reason)
 	}
-	return d.Status == reconcile.StatusMaintaining || s.Hardware.HasNewHardware(d) || s.findDoubt(d) != nil ||
-		s.findLostCard(d) != nil ||
+	return s.Hardware.HasNewHardware(d) || s.findLostCard(d) != nil ||
 		slices.ContainsFunc(s.Hardware.Findings, isUnusable) ||
 		slices.ContainsFunc(s.State.Report.Problems, isUnreported)
 }

@@ -207,7 +207,7 @@ func TestReplaceWithholdsAnOldDriveThatHasMadeWay(t *testing.T) {
 			b.Error("the old drive was erased while its server exists")
 		}
 		shown := b.Manage("host", "show", "cn1").Stdout
-		for _, want := range []string{"it holds the data of instance " + s.ID, "cyborg-agent nvme adopt"} {
+		for _, want := range []string{"waiting for instance " + s.ID, "--discard-data"} {
 			if !strings.Contains(shown, want) {
 				b.Errorf("host show: %s, want %q", shown, want)
 			}

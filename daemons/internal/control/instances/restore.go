@@ -31,8 +31,10 @@ type Order struct {
 	Instance string
 	// Devices are PCI addresses or handle UUIDs that the operator knows the server to have.
 	Devices []string
-	Audit   store.AuditEntry // its detail is the operator's reason
-	DryRun  bool
+	// Spares name, in the same way, free devices that a stopped server gets in place of dead ones.
+	Spares []string
+	Audit  store.AuditEntry // its detail is the operator's reason
+	DryRun bool
 }
 
 // Result describes a restoration.
@@ -57,6 +59,8 @@ type restoration struct {
 	server  nova.Server
 	tree    reconcile.Tree
 	record  record
+	site    *repairSite
+	spares  []*share // without those that the server already has
 	plan    store.Restoration
 	exposed []*reconcile.Device
 	view    HostView
@@ -64,6 +68,7 @@ type restoration struct {
 	planned []reconcile.Handle // the attach handles of a rebuilt plan
 
 	isViewPartial bool // the host gave no complete answer
+	hasParked     bool // a stored drive makes way for one of the server
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
@@ -78,7 +83,7 @@ func (r Restorer) Restore(ctx context.Context, o Order) (Result, error) {
 	if err == nil {
 		return run.Result, nil
 	}
-	run.IsChange = false
+	run.IsChange = run.hasParked
 	err = errors.Join(err, run.withholdExposed(ctx))
 	return Result{Warnings: run.Warnings, Withheld: run.Withheld, IsChange: run.IsChange}, err
 }
@@ -89,11 +94,14 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	if len(r.Devices) > 0 {
 		r.plan.Audit.Detail += "; the operator named " + strings.Join(r.Devices, ", ")
 	}
+	if len(r.spares) > 0 {
+		r.plan.Audit.Detail += "; in place of dead devices it gets " + strings.Join(r.Spares, ", ")
+	}
 	if r.Audit.Detail != "" {
 		r.plan.Audit.Detail += ": " + r.Audit.Detail
 	}
 	if r.Restored, err = r.Store.Restore(ctx, r.plan); err != nil {
-		return err
+		return r.explainDeadDevice(err)
 	}
 	repair, err := planAllocation(r.record, r.server, r.tree, r.Bound)
 	if err != nil {
@@ -122,8 +130,11 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 		return fmt.Errorf("repair the allocation: %w", err)
 	}
 	r.plan.DryRun = false
-	r.Restored, err = r.Store.Restore(ctx, r.plan)
-	return err
+	if r.Restored, err = r.Store.Restore(ctx, r.plan); err != nil {
+		return err
+	}
+	r.reserveSpares(ctx)
+	return nil
 }
 
 // readIdleServer returns a server that is on a host and that Nova is not working on.
@@ -182,7 +193,16 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if r.record, err = r.readRecord(ctx, r.server, r.tree); err != nil {
 		return err
 	}
-	if r.record.isOutdated || !r.record.isComplete {
+	if r.site, err = r.readHost(ctx, r.Host); err != nil {
+		return err
+	}
+	if err := r.checkDrivesAreStored(ctx); err != nil {
+		return err
+	}
+	if err := r.resolveSpares(ctx); err != nil {
+		return err
+	}
+	if r.record.needsRebuild() {
 		return r.rebuild(ctx)
 	}
 	wasReplaced, err := r.hasLostReplacement(ctx)
@@ -192,11 +212,11 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if wasReplaced {
 		return r.rebuildReplaced(ctx)
 	}
-	return r.planRecorded()
+	return r.planRecorded(ctx)
 }
 
 // planRecorded takes the devices from a current record.
-func (r *restoration) planRecorded() error {
+func (r *restoration) planRecorded(ctx context.Context) error {
 	if len(r.Devices) > 0 {
 		r.Warnings = append(r.Warnings, "--device is ignored, because the database has a current record of the server's devices")
 	}
@@ -207,6 +227,9 @@ func (r *restoration) planRecorded() error {
 		if !isPlanned && hasProvider(r.tree, q.DeviceRPUUID) {
 			return refuse("ARQ %s is bound on %s but is not among the recorded devices", q.UUID, r.Host)
 		}
+	}
+	if len(r.spares) > 0 {
+		return r.substituteSpares(ctx)
 	}
 	return nil
 }

@@ -211,6 +211,26 @@ func TestRebuiltARQKeepsItsCertificate(t *testing.T) {
 	}
 }
 
+// restoreWithNewDevice restores a server whose slot has an earlier drive in the backup, and checks that it can start.
+func (w *world) restoreWithNewDevice(server *testcloud.Server) {
+	w.Helper()
+	earlier := w.Provider(slotOne).Device().UUID
+	w.Drives.Leave(slotOne)
+	pass(2 * time.Minute)
+	if out := w.Manage("arq", "restore", server.ID); !strings.Contains(out.Stderr, "makes way for its drive") {
+		w.Fatalf("arq restore gives %+v, want it to move the earlier drive", out)
+	}
+	pass(2 * time.Minute)
+	w.rebuildARQs(server)
+	if out := w.Manage("device", "retire", earlier); out.Code != 0 {
+		w.Fatalf("device retire gives %+v, want success", out)
+	}
+	pass(2 * time.Minute)
+	if got, err := server.Start(); len(got) != 1 || got[0] != slotOne {
+		w.Errorf("a start attaches %v (%v), want %s", got, err, slotOne)
+	}
+}
+
 func TestSpareThatIsNewerThanTheBackupIsErasedAndCertified(t *testing.T) {
 	t.Parallel()
 	for _, backedUp := range []reconcile.DeviceState{reconcile.StateAvailable, reconcile.StateAllocated, reconcile.StatePendingCleaning} {
@@ -237,10 +257,8 @@ func TestSpareThatIsNewerThanTheBackupIsErasedAndCertified(t *testing.T) {
 
 					w.restoreAndRestart(restore)
 					if hasTenant {
-						w.rebuildARQs(server)
-						pass(3 * time.Minute)
+						w.restoreWithNewDevice(server)
 						w.wantTenantData(slotOne, true)
-						w.Drives.Leave(slotOne)
 						server.Delete()
 					}
 					former.Delete()

@@ -1,0 +1,107 @@
+package instances
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// The agent knows a drive's owner by serial number. A restored database, an allocation and a definition know only an address.
+
+// checkDrivesAreStored refuses while the database lists another drive at the address of one with the server's data. An ARQ
+// for that device would follow the other drive. It asks the next census to park the device, so that the drive gets its own.
+func (r *restoration) checkDrivesAreStored(ctx context.Context) (refusal error) {
+	for i := range r.site.Devices {
+		d := &r.site.Devices[i]
+		isInQuestion := r.record.needsRebuild() || r.site.hasFailed(d)
+		if d.Type != arq.DeviceTypeNVMe || !isInQuestion {
+			continue
+		}
+		r.readView(ctx)
+		if !strings.EqualFold(r.view.Owners[d.UUID], r.server.ID) {
+			continue
+		}
+		hasOtherSerial, err := r.hasOtherSerial(ctx, d.UUID)
+		if err != nil {
+			return err
+		}
+		isDisplaced := r.site.Hardware.HasNewHardware(d)
+		if !isDisplaced && !hasOtherSerial {
+			continue
+		}
+		cause := fmt.Sprintf("the database lists another drive at %s, where its data is", hardware.ListAddresses(d)[0])
+		if !isDisplaced {
+			return refuse("%s; stop the server and bind the drive to the nvme driver, and repeat the command after the host's next report", cause)
+		}
+		isDue, err := r.parkDevice(ctx, d)
+		if err != nil {
+			return err
+		}
+		if isDue {
+			refusal = refuse("%s; this command makes way for its drive, so repeat the command after the host's next report", cause)
+		}
+	}
+	return refusal
+}
+
+// hasOtherSerial reports whether the agent has another drive at a device's address. Unlike a census, the agent recognizes a drive
+// that a guest uses.
+func (r *restoration) hasOtherSerial(ctx context.Context, device string) (bool, error) {
+	d, _, err := r.Store.Device(ctx, device)
+	stored := store.SerialOf(d.VendorBoardInfo)
+	present := r.view.Serials[device]
+	return stored != "" && present != "" && stored != present, err
+}
+
+func (r *restoration) parkDevice(ctx context.Context, d *reconcile.Device) (isDue bool, err error) {
+	if r.DryRun {
+		ctx = store.WithDryRun(ctx)
+	}
+	entry := r.Audit
+	entry.ID = uuid.NewString()
+	entry.Subject = d.UUID
+	entry.Detail = strings.TrimSuffix("makes way for a drive of instance "+r.server.ID+": "+r.Audit.Detail, ": ")
+	isDue, err = r.Store.VacateDevice(ctx, r.Host, d.UUID, entry)
+	r.hasParked = r.hasParked || isDue
+	return isDue, err
+}
+
+// dropOtherDrives removes the drives that are empty or another's, unless the operator has chosen them. The definition and the
+// allocation also name any drive that has taken the address of the server's own.
+func (c *clues) dropOtherDrives(chosen []string) {
+	c.devices = slices.DeleteFunc(slices.Clone(c.devices), func(d reconcile.Device) bool {
+		owner := c.owners[d.UUID]
+		isEmpty := owner == "" && d.State == reconcile.StateAvailable
+		hasOtherOwner := owner != "" && owner != c.instance
+		isUnchosenDrive := d.Type == arq.DeviceTypeNVMe && !hasNamedDeployable(&d, chosen)
+		return isUnchosenDrive && (isEmpty || hasOtherOwner)
+	})
+}
+
+// listConfirmedDrives returns the UUIDs of the drives that both the operator and the recorded owner give to the server.
+func (r *restoration) listConfirmedDrives() (confirmed []string) {
+	for _, d := range r.site.Devices {
+		if hasNamedDeployable(&d, r.Devices) && strings.EqualFold(r.view.Owners[d.UUID], r.server.ID) {
+			confirmed = append(confirmed, d.UUID)
+		}
+	}
+	return confirmed
+}
+
+// warnOfUnlistedDrives names the drives with the server's data that cannot be bound, so that the operator does not take them
+// for dead.
+func (r *restoration) warnOfUnlistedDrives() {
+	for _, d := range r.view.Unlisted {
+		if strings.EqualFold(d.Owner, r.server.ID) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the drive at %s holds the server's data, but has no device yet: %s", d.Address, d.Reason))
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// Rival is an instance that has received the device of another's ARQ. Only a restored database still has such an ARQ.
+type Rival struct {
+	Instance string
+	Device   string // UUID
+	Witness  string // the source of the evidence, for messages
+}
+
+// String describes the evidence.
+func (r *Rival) String() string {
+	return fmt.Sprintf("according to %s, its device %s has since gone to instance %s", r.Witness, r.Device, r.Instance)
+}
+
+// FindRival returns a rival that the agent's reports show for the bound ARQs of one instance, or nil.
+func (s *Store) FindRival(ctx context.Context, bound []arq.Request) (rival *Rival, err error) {
+	if len(bound) == 0 {
+		return nil, nil
+	}
+	err = s.readWithoutTx(ctx, "FindRival", func(t *tx) error {
+		isChecked := map[string]bool{} // by device, because a set has many ARQs
+		for _, q := range bound {
+			if !q.Device.NeedsCleanup() || isChecked[q.Device.UUID] {
+				continue
+			}
+			isChecked[q.Device.UUID] = true
+			if rival, err = t.findLaterOwner(ctx, q); rival != nil || err != nil {
+				return err
+			}
+		}
+		rival, err = t.findDefinedRival(ctx, bound)
+		return err
+	})
+	return rival, err
+}
+
+// findLaterOwner returns the owner that the agent has recorded after it erased the data of an ARQ's instance.
+func (t *tx) findLaterOwner(ctx context.Context, q arq.Request) (*Rival, error) {
+	saved, err := t.readSavedState(ctx, q.Device.UUID)
+	if _, isUnreadable := errors.AsType[*unreadableStateError](err); isUnreadable { // the agent replaces it within a minute
+		return nil, nil
+	}
+	mayBeHolder := func(owner pool.Tenancy) bool {
+		return owner.Instance == "" || strings.EqualFold(owner.Instance, q.InstanceUUID)
+	}
+	if err != nil || len(saved.Tenancies) == 0 || slices.ContainsFunc(saved.Tenancies, mayBeHolder) {
+		return nil, err
+	}
+	last, _, err := t.lastBind(ctx, q.Device.UUID)
+	// A state that lacks the bind is older than it, and names an earlier owner.
+	if err != nil || !slices.Contains(saved.Bindings, last.binding()) {
+		return nil, err
+	}
+	return &Rival{Instance: saved.Tenancies[0].Instance, Device: q.Device.UUID, Witness: "the agent's record"}, nil
+}
+
+// findDefinedRival returns a guest that is defined with a card of the ARQs. One definition can be stale, so the holder's own
+// must also name a device for which it has no ARQ.
+func (t *tx) findDefinedRival(ctx context.Context, bound []arq.Request) (*Rival, error) {
+	host, own, err := t.readGuestWithoutARQ(ctx, bound[0])
+	if host == nil {
+		return nil, err
+	}
+	isDefined := func(d reconcile.Device) bool { return slices.Contains(host.Hardware.ListGuestsOf(&d), own.Instance) }
+	if !slices.ContainsFunc(host.Devices, isDefined) {
+		return nil, nil
+	}
+	for _, guest := range host.Hardware.Guests {
+		i := slices.IndexFunc(bound, func(q arq.Request) bool { return isCardAmong(q, guest.Functions) })
+		if i < 0 || guest.Instance == own.Instance {
+			continue
+		}
+		history, err := t.readBindHistory(ctx, guest.Instance)
+		if err != nil {
+			return nil, err
+		}
+		// After a renumbering that the database has lost, two restored servers can be defined with each other's cards.
+		mayHaveSwapped := guest.IsUncertain && len(history) > 0
+		if !mayHaveSwapped {
+			return &Rival{Instance: guest.Instance, Device: bound[i].Device.UUID, Witness: "libvirt's definitions"}, nil
+		}
+	}
+	return nil, nil
+}
+
+// readGuestWithoutARQ returns the host and the guest of an ARQ. The host is nil unless both this guest and another are defined
+// with functions for which they have no ARQ.
+func (t *tx) readGuestWithoutARQ(ctx context.Context, q arq.Request) (_ *Host, own hardware.Guest, err error) {
+	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
+		return nil, own, err
+	}
+	var row struct {
+		Host   string  `db:"hostname"`
+		Status *string `db:"status"`
+	}
+	if found, err := t.selectOne(ctx, &row, "SELECT w.hostname, w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
+		" WHERE d.id = ? AND w.has_unusable = TRUE", q.Device.ID); !found {
+		return nil, own, err
+	}
+	guests := decodeStatus(row.Status).Guests
+	i := slices.IndexFunc(guests, func(g hardware.Guest) bool { return strings.EqualFold(g.Instance, q.InstanceUUID) })
+	if i < 0 || len(guests) == 1 {
+		return nil, own, nil
+	}
+	f, err := t.readFleet(ctx, FleetQuery{Host: row.Host})
+	if err != nil {
+		return nil, own, err
+	}
+	return f.OnlyHost(), guests[i], nil
+}
+
+// isCardAmong reports whether an ARQ holds one of the functions. It is false for a drive, whose recorded owner is better evidence.
+func isCardAmong(q arq.Request, functions []hardware.Address) bool {
+	if q.Handle == nil || q.Device.Type == arq.DeviceTypeNVMe {
+		return false
+	}
+	use, isFunction := arq.UseOf(q.Handle.Type, q.Handle.Info.String(), "")
+	return isFunction && !use.Mediated && slices.Contains(functions, hardware.Address(use.Address))
+}
