@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -16,8 +17,10 @@ import (
 // This file checks the certificates of the randomized runs of TestInvariants.
 
 // readStateFiles returns the joined content of one file of every drive in the state directory.
-func (w *world) readStateFiles(name string) (content []byte) {
-	paths, err := filepath.Glob(filepath.Join(w.stateDir(), "*", name))
+func (w *world) readStateFiles(name string) []byte { return w.readStateFilesOf("*", name) }
+
+func (w *world) readStateFilesOf(serial, name string) (content []byte) {
+	paths, err := filepath.Glob(filepath.Join(w.stateDir(), serial+"@*", name))
 	w.Must(err)
 	for _, path := range paths {
 		text, _ := os.ReadFile(path) // the agent may have moved it
@@ -28,12 +31,30 @@ func (w *world) readStateFiles(name string) (content []byte) {
 
 // noteOwners remembers the servers that the host has recorded as owners. Each is owed a record, whatever the database loses.
 func (p *simulation) noteOwners() {
-	content := p.readStateFiles("drive.json")
-	for _, s := range p.servers {
-		if bytes.Contains(content, []byte(s.ID)) && !slices.Contains(p.recordedOwners, s) {
-			p.recordedOwners = append(p.recordedOwners, s)
+	for _, d := range p.drives {
+		content := p.readStateFilesOf(d.config.Serial, "drive.json")
+		for _, s := range p.servers {
+			if bytes.Contains(content, []byte(s.ID)) && !slices.Contains(p.recordedUses, use{s, d}) {
+				p.recordedUses = append(p.recordedUses, use{s, d})
+			}
 		}
 	}
+}
+
+// use is a server's time with one drive.
+type use struct {
+	server *testcloud.Server
+	disk   *disk
+}
+
+// isUseLost reports whether no service can know that a server had a drive. The host reports only the drives that it has.
+func (p *simulation) isUseLost(s *testcloud.Server, d *disk) bool {
+	var stored int
+	const query = "SELECT COUNT(*) FROM go_cyborg_erase_records WHERE instance_uuid = ? AND LOWER(serial_number) = LOWER(?)"
+	p.Must(p.DB.QueryRow(query, s.ID, d.config.Serial).Scan(&stored))
+	hasRecordOnHost := bytes.Contains(p.readStateFilesOf(d.config.Serial, "records.jsonl"), []byte(s.ID))
+	isKnownToHost := !d.isDead() && (hasRecordOnHost || slices.Contains(p.recordedUses, use{s, d}))
+	return stored == 0 && !isKnownToHost && p.isBindLost(s, d)
 }
 
 // checkCertificates checks the certificate of each server that has written to a drive. In some runs it then loses the
@@ -45,7 +66,7 @@ func (p *simulation) checkCertificates() {
 	}
 	p.lostRecords = p.readStateFiles("records.jsonl")
 	p.loseStateDirectory()
-	p.recordedOwners = nil
+	p.recordedUses = nil
 	p.StartAgent()
 	passExactly(3 * time.Minute)
 	p.checkCertificatesOfKnownServers()
@@ -62,11 +83,8 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 		p.complain("a chain of records is broken:\n" + out.Stdout)
 	}
 	for _, s := range p.servers {
-		for _, d := range p.drives {
+		for _, d := range p.disks[s.ID] {
 			secret := []byte("written by " + s.ID)
-			if !slices.ContainsFunc(d.secrets, func(written []byte) bool { return bytes.Equal(written, secret) }) {
-				continue
-			}
 			isErased := !slices.ContainsFunc(p.disks[s.ID], p.isUnavailable)
 			// A later erase replaces a lost record, but not if another server had the drive in between.
 			hasLaterUser := func(own *disk) bool { return !bytes.Equal(own.secrets[len(own.secrets)-1], secret) }
@@ -78,6 +96,9 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 }
 
 func (p *simulation) isUnavailable(d *disk) bool {
+	if d.isDead() { // a restore can lose its erase
+		return !d.diedClean || p.hadDisaster
+	}
 	return p.Provider(d.address).Device().State != reconcile.StateAvailable
 }
 
@@ -85,7 +106,34 @@ func (p *simulation) isUnavailable(d *disk) bool {
 func (p *simulation) isUseOnRecord(s *testcloud.Server) bool {
 	binds, err := p.Store.BindHistory(p.Context(), s.ID)
 	p.Must(err)
-	return slices.Contains(p.recordedOwners, s) || p.hasRecord(s) || len(binds) > 0
+	isOwner := slices.ContainsFunc(p.recordedUses, func(u use) bool { return u.server == s })
+	return isOwner || p.hasRecord(s) || len(binds) > 0
+}
+
+// noteBind remembers the record of a guest's new drive.
+func (p *simulation) noteBind(g *guest) {
+	binds, err := p.Store.BindHistory(p.Context(), g.ID)
+	p.Must(err)
+	if g.disk.binds == nil {
+		g.disk.binds = map[string]store.BindRecord{}
+	}
+	device := p.Provider(g.disk.address).Device().UUID
+	for _, bind := range binds {
+		if bind.DeviceUUID == device {
+			g.disk.binds[g.ID] = bind
+		}
+	}
+}
+
+// isBindLost reports whether a restore has removed the record that a server had a drive.
+func (p *simulation) isBindLost(s *testcloud.Server, d *disk) bool {
+	binds, err := p.Store.BindHistory(p.Context(), s.ID)
+	p.Must(err)
+	noted := d.binds[s.ID]
+	isNoted := func(bind store.BindRecord) bool {
+		return bind.ARQUUID == noted.ARQUUID && bind.HandleUUID == noted.HandleUUID
+	}
+	return p.hadDisaster && !slices.ContainsFunc(binds, isNoted)
 }
 
 // hasRecord reports whether the host or the database has an erase record of the server.
@@ -106,6 +154,7 @@ func (p *simulation) checkCertificate(s *testcloud.Server, d *disk, isOwed bool)
 		p.complain(fmt.Sprintf("server %s on %s %s:\n%s%s%s", s.ID, d.config.Serial, text, out.Stdout, out.Stderr, p.Manage("nvme", "records").Stdout))
 	}
 	namesOther := func(other *testcloud.Server) bool { return other != s && strings.Contains(out.Stdout, other.ID) }
+	namesDrive := strings.Contains(out.Stdout, " "+d.config.Serial+"\n")
 	switch {
 	case slices.ContainsFunc(p.servers, namesOther):
 		complain("has a page that names another server")
@@ -113,9 +162,10 @@ func (p *simulation) checkCertificate(s *testcloud.Server, d *disk, isOwed bool)
 		if isOwed {
 			complain("has no certificate, although its drive was erased and verified")
 		}
-	case p.Drives.Holds(d.address, []byte("written by "+s.ID)):
+	case !namesDrive && d.isDead() && p.isUseLost(s, d): // only the drive's return could tell the database
+	case p.holds(d, []byte("written by "+s.ID)):
 		complain("has a certificate, although its data is still there")
-	case !strings.Contains(out.Stdout, " "+d.config.Serial+"\n"):
+	case !namesDrive && !p.isUseLost(s, d):
 		complain("has a certificate only for another drive")
 	default:
 		p.Certificates++

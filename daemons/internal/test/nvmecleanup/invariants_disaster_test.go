@@ -48,13 +48,20 @@ func (p *simulation) runRandomDisaster() {
 	case n < 3:
 		p.backups = append(p.backups, p.takeBackup())
 	case n < 7:
-		p.restore(p.backups[max(p.random.IntN(len(p.backups)), p.random.IntN(len(p.backups)))], p.oneIn(2))
-		p.Restores++
+		p.restoreRandomBackup()
 	case n == 7:
 		p.visitEmptyControlPlane()
 	default:
 		p.moveDrive()
 	}
+}
+
+func (p *simulation) restoreRandomBackup() {
+	index := max(p.random.IntN(len(p.backups)), p.random.IntN(len(p.backups)))
+	withPlacement := p.oneIn(2)
+	p.note("restored backup ", index, ", with Placement: ", withPlacement)
+	p.restore(p.backups[index], withPlacement)
+	p.Restores++
 }
 
 func (p *simulation) restore(b backup, withPlacement bool) {
@@ -107,6 +114,12 @@ func (p *simulation) stopGuest(g *guest) {
 }
 
 func (p *simulation) checkGuestData() {
+	for _, d := range p.drives {
+		isFormerUser := func(g *guest) bool { return d.replaced != nil && d.replaced.data != nil && g.ID == d.replaced.ID }
+		if slices.ContainsFunc(p.listSurvivors(), isFormerUser) && !p.holds(d, d.replaced.data) {
+			p.complain(fmt.Sprintf("server %s exists and has lost its data on the replaced drive %s", d.replaced.ID, d.config.Serial))
+		}
+	}
 	for _, g := range p.guests {
 		if g.data != nil && !g.disk.isDead() && !p.Drives.Holds(g.disk.address, g.data) {
 			p.complain(fmt.Sprintf("server %s exists and has lost its data on %s", g.ID, g.disk.address))

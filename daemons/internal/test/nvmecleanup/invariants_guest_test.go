@@ -3,6 +3,7 @@ package nvmecleanup_test
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -31,6 +32,7 @@ func (p *simulation) createGuest() {
 	p.Mirrors += len(providers) - 1
 	if p.hasRepairs {
 		p.Nova.Update(server.ID, func(n *testcloud.NovaServer) {
+			n.LaunchedAt = time.Now()
 			n.Flavor.ExtraSpecs["accel:device_profile"] = p.nameProfile(len(providers))
 		})
 	}
@@ -87,7 +89,12 @@ func (p *simulation) useDrive(g *guest) {
 			p.complain(fmt.Sprintf("a guest got %s with earlier data", g.disk.address))
 		}
 	}
-	if got := p.readNamespace(g.disk.address); got != d.baseline && !d.hasNewBaseline {
+	got := p.readNamespace(d.address)
+	if d.adoptedLayout != nil && got == *d.adoptedLayout {
+		d.baseline = got
+	}
+	d.adoptedLayout = nil
+	if got != d.baseline {
 		p.complain(fmt.Sprintf("a guest got %s with the layout %+v, want %+v", g.disk.address, got, d.baseline))
 	}
 	if err := p.Drives.Assign(g.disk.address, g.ID); err != nil {
@@ -99,6 +106,7 @@ func (p *simulation) useDrive(g *guest) {
 	p.Must(p.Drives.Write(g.disk.address, secret, int64(p.random.IntN(60))*4096))
 	d.secrets = append(d.secrets, secret)
 	p.disks[g.ID] = append(p.disks[g.ID], d)
+	p.noteBind(g)
 	if p.changeLayout(d.address); p.Drives.Holds(d.address, secret) {
 		g.data = secret
 	}

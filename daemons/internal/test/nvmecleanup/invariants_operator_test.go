@@ -1,7 +1,7 @@
 package nvmecleanup_test
 
 import (
-	"fmt"
+	"bytes"
 	"slices"
 	"strings"
 
@@ -17,17 +17,22 @@ import (
 // This file simulates what an operator knows and does by hand in the randomized runs of TestInvariants.
 
 func (p *simulation) newOperator() testcloud.Operator {
-	o := testcloud.Operator{Confirms: p.confirm, Plans: p.planTask, Locates: p.locateStored, Intercepts: p.interceptCommand}
+	o := testcloud.Operator{Confirms: p.confirm, Accepts: p.accept, Plans: p.planTask, Locates: p.locateStored, Intercepts: p.interceptCommand}
 	return p.ForbidLosses(o, func(d reconcile.Device) bool {
 		p.Retirements++
 		return p.findDiskOf(d) != nil
 	})
 }
 
-// findDiskOf returns nil if the device's drive has left the host.
+// findDiskOf returns nil if the device's drive has left the host, or if a restore has left it another device at its present address.
 func (p *simulation) findDiskOf(device reconcile.Device) *disk {
 	for _, d := range p.drives {
-		if d.config.Serial == store.SerialOf(device.VendorBoardInfo) {
+		if d.config.Serial != store.SerialOf(device.VendorBoardInfo) {
+			continue
+		}
+		present := p.Provider(d.address).Device()
+		hasOtherDevice := present.UUID != device.UUID && store.SerialOf(present.VendorBoardInfo) == d.config.Serial
+		if !p.hadDisaster || !hasOtherDevice {
 			return d
 		}
 	}
@@ -69,6 +74,13 @@ func (p *simulation) confirm(problem fleet.Problem, fact remedy.Condition) bool 
 	return false
 }
 
+// accept knows that "arq restore" does not take back a drive that was replaced.
+func (p *simulation) accept(problem fleet.Problem, way remedy.Way) bool {
+	d := p.drives[problem.Address]
+	isReplaced := d != nil && d.replaced != nil && !p.isUsed(d)
+	return !isReplaced || way.If != remedy.ServerIsOnHost
+}
+
 func (p *simulation) isOnlyReserved(address string) bool {
 	_, isNoted := p.Differences()[testcloud.Difference{Provider: p.Provider(address).Name, Cause: audit.ExtraReservation}]
 	return isNoted
@@ -92,7 +104,7 @@ func (p *simulation) planTask(problem fleet.Problem, task remedy.Task) func() {
 		return func() { p.Must(p.Drives.Bind(p.Context(), d.address, "nvme")) }
 	case task == remedy.RemoveCause && strings.Contains(problem.Detail, "attach it to this controller"):
 		return func() { p.attachNamespace(d.address) }
-	case task == remedy.RemoveCause && d.hasNewBaseline: // the operator undoes the guest's layout with the vendor's tool
+	case task == remedy.RemoveCause && d.adoptedLayout != nil: // the operator undoes the guest's layout with the vendor's tool
 		return func() {
 			p.Must(p.Drives.Tamper(d.address, func(drive *nvmesim.Drive) { *drive = *nvmesim.New(d.config) }))
 		}
@@ -116,11 +128,11 @@ func (p *simulation) provideSpare(dead string) {
 		p.fitDriveAt(dead)
 		return
 	}
-	p.fitDriveAt(fmt.Sprintf("0000:%02x:00.0", 0x10+p.NewDrives)) // a slot that has never had a drive
+	p.fitDriveInNewSlot()
 }
 
 // interceptCommand keeps the guests in step with Nova.
-func (p *simulation) interceptCommand(_ fleet.Problem, command []string) bool {
+func (p *simulation) interceptCommand(problem fleet.Problem, command []string) bool {
 	line, last := strings.Join(command, " "), command[len(command)-1]
 	p.note("ran ", line)
 	switch {
@@ -133,13 +145,25 @@ func (p *simulation) interceptCommand(_ fleet.Problem, command []string) bool {
 		p.useReplacements(server)
 		p.Nova.Update(last, func(n *testcloud.NovaServer) { n.Status = "ACTIVE" })
 		return true
+	case slices.Contains(command, "--discard-data"):
+		if d := p.findSubject(problem.Address); d != nil {
+			d.replaced = nil
+		}
 	case strings.HasPrefix(line, "cyborg-agent nvme adopt"): // the program does not know the driver by its observed name
 		d := p.drives[command[3]]
-		if p.Provider(d.address).Device().UUID == "" && p.readNamespace(d.address) != d.baseline {
-			d.hasNewBaseline = true
+		d.replaced = nil
+		if layout := p.readNamespace(d.address); layout != d.baseline && !p.hasRecordedOwner(d) {
+			d.adoptedLayout = &layout
 		}
 		p.Must(p.driver.Adopt(p.Context(), command[3], last))
 		return true
 	}
 	return false
+}
+
+// hasRecordedOwner reports whether the host has recorded the server that wrote to a drive last.
+func (p *simulation) hasRecordedOwner(d *disk) bool {
+	return len(d.secrets) > 0 && slices.ContainsFunc(p.recordedUses, func(u use) bool {
+		return u.disk == d && bytes.HasSuffix(d.secrets[len(d.secrets)-1], []byte(u.server.ID))
+	})
 }

@@ -20,14 +20,30 @@ func (p *simulation) runRandomFailure() {
 	switch n := p.random.IntN(24); {
 	case n < 2 && len(p.drives) > 1:
 		p.pause.begin() // until the next report, a server can be bound to the dead drive
-		p.removeDrive(p.pickVictim())
+		victim := p.pickVictim()
+		p.removeDrive(victim)
+		if victim.secondPort == "" { // the simulated host cannot plug a port back in
+			p.dead = append(p.dead, victim)
+		}
 		p.Deaths++
 	case n == 2 && len(p.drives) < initialDrives:
 		p.pause.begin()
 		p.fitDrive()
 	case n == 3 && len(p.drives) < initialDrives:
 		p.repair()
+		p.restoreSometimes()
+	case n == 4 && len(p.dead) > 0:
+		p.returnDrive()
 	}
+}
+
+// restoreSometimes makes the loss of a replacement frequent enough to be tested.
+func (p *simulation) restoreSometimes() (isRestored bool) {
+	if p.Replacements == 0 || !p.oneIn(3) {
+		return false
+	}
+	p.restoreRandomBackup()
+	return true
 }
 
 func (p *simulation) pickVictim() *disk {
@@ -41,15 +57,51 @@ func (p *simulation) pickVictim() *disk {
 
 func (d *disk) isDead() bool { return d.address == "" }
 
-// removeDrive takes a drive off the bus for good.
+// removeDrive takes a drive off the bus.
 func (p *simulation) removeDrive(d *disk) {
 	p.Pass(0)
 	p.note("removed ", d.config.Serial, " from ", d.address)
+	p.Must(p.Drives.Tamper(d.address, func(medium *nvmesim.Drive) { d.medium = medium }))
+	d.diedClean = !p.hadDisaster && !p.isUnavailable(d) && !slices.ContainsFunc(d.secrets, func(secret []byte) bool { return p.holds(d, secret) })
+	d.lastAddress = d.address
+	d.held = false
+	for _, g := range p.guests {
+		if g.disk == d {
+			g.running = false
+		}
+	}
 	p.Drives.Pull(d.address)
 	p.Drives.Pull(d.secondPort)
 	delete(p.drives, d.address)
 	p.lastVacated = d.address
 	d.address = ""
+}
+
+// returnDrive puts the drive that died last into its slot or another, with its data.
+func (p *simulation) returnDrive() {
+	d := p.dead[len(p.dead)-1]
+	p.dead = p.dead[:len(p.dead)-1]
+	address := d.lastAddress
+	for p.drives[address] != nil || p.oneIn(3) {
+		address = fmt.Sprintf("0000:%02x:00.0", 1+p.random.IntN(len(p.drives)+2))
+	}
+	p.Pass(0)
+	p.pause.begin()
+	d.medium.PowerCycle()
+	p.Must(p.Drives.Plug(address, d.config))
+	p.Must(p.Drives.Tamper(address, func(blank *nvmesim.Drive) { *blank = *d.medium }))
+	d.address = address
+	p.drives[address] = d
+	p.Returns++
+	p.note("returned ", d.config.Serial, " to ", address)
+}
+
+// holds reports whether data is on a drive, which may be dead.
+func (p *simulation) holds(d *disk, data []byte) bool {
+	if d.isDead() {
+		return d.medium.Holds(data)
+	}
+	return p.Drives.Holds(d.address, data)
 }
 
 // fitDrive puts a good drive into the slot of the last dead one, or into another.
@@ -122,49 +174,6 @@ func (p *simulation) repair() {
 	}
 }
 
-// completeRestore takes the steps of the manual that give the servers their ARQs back.
-func (p *simulation) completeRestore() {
-	p.identifyDrives()
-	for _, s := range p.servers {
-		if len(p.listGuestsOf(s.ID)) == 0 {
-			s.Delete() // the backup may have revived its ARQs and its allocation
-		}
-	}
-	p.Pass(2 * time.Minute)
-	p.Manage("arq", "restore", "--all") // restoreByHand deals with its failures
-	for _, s := range p.servers {
-		if guests := p.listGuestsOf(s.ID); len(s.ARQs()) < len(guests) {
-			p.restoreByHand(guests[0])
-		}
-	}
-	p.Pass(2 * time.Minute)
-}
-
-// restoreByHand follows the advice of an "arq restore" that has found too little evidence.
-func (p *simulation) restoreByHand(g *guest) {
-	addresses := p.listAddressesOf(g.ID)
-	command := []string{"arq", "restore", g.ID}
-	for _, address := range addresses {
-		command = append(command, "--device", address)
-	}
-	if slices.Contains(addresses, "") { // "device replace" needs the dead drive's ARQ
-		p.note("gave up ", g.ID)
-		p.deleteGuest(g, 0)
-		p.releaseVolumes()
-		p.LostServers++
-		return
-	}
-	for _, part := range p.listGuestsOf(g.ID) {
-		p.stopGuest(part) // so that the drive shows its serial number
-	}
-	p.Pass(3 * time.Minute)
-	p.identifyDrives()
-	p.Pass(2 * time.Minute)
-	if out := p.Manage(command...); out.Code != 0 {
-		p.Fatalf("%s gives %q, want success; the drives are %+v", command, out.Stderr, p.driver.Drives())
-	}
-}
-
 func (p *simulation) isErasing() bool {
 	return slices.ContainsFunc(p.Inventory().Devices, func(d reconcile.Device) bool { return d.State == reconcile.StateCleaning })
 }
@@ -182,13 +191,13 @@ func (p *simulation) useReplacements(server *testcloud.Server) {
 		guests := p.listGuestsOf(server.ID)
 		i := slices.IndexFunc(guests, func(g *guest) bool { return g.disk.isDead() })
 		if d := p.drives[address]; i >= 0 && d != nil && !p.isUsed(d) {
+			guests[i].disk.replaced = new(*guests[i])
 			guests[i].disk = d
 			guests[i].data = nil
 			p.useDrive(guests[i])
 			p.Replacements++
 		}
 	}
-	p.backups = []backup{p.backups[0], p.takeBackup()} // the manual asks for a new backup
 }
 
 // checkRepaired checks that every good drive is used or free, and that every server starts with its drives and their data.

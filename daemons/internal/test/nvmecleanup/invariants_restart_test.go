@@ -61,6 +61,7 @@ func (p *simulation) startStoppedGuests() {
 		own := p.listAddressesOf(g.ID)
 		isAnothers := func(address string) bool { return p.drives[address] != nil && !slices.Contains(own, address) }
 		switch {
+		case p.Restores > 0 && p.isBeforeReplacement(g, addresses):
 		case slices.Contains(own, "") && !slices.ContainsFunc(addresses, isAnothers): // the dead drive fails the start
 		case err != nil && !p.hadDisaster && len(p.listMismatches()) == 0:
 			p.complain(fmt.Sprintf("server %s cannot start although its drive is at %s: %v", g.ID, g.disk.address, err))
@@ -72,6 +73,22 @@ func (p *simulation) startStoppedGuests() {
 			p.Starts++
 		}
 	}
+}
+
+// isBeforeReplacement reports whether a start gives a server one of its replaced drives, and none of another server. A restored
+// database does that until the operator names the new drive.
+func (p *simulation) isBeforeReplacement(g *guest, addresses []string) bool {
+	own := p.listAddressesOf(g.ID)
+	isAnothers := func(address string) bool {
+		d := p.drives[address]
+		if d == nil || slices.Contains(own, address) {
+			return false
+		}
+		isForeignData := func(secret []byte) bool { return string(secret) != "written by "+g.ID && p.holds(d, secret) }
+		return !slices.Contains(p.disks[g.ID], d) || p.isUsed(d) || slices.ContainsFunc(d.secrets, isForeignData)
+	}
+	hasReplacement := len(p.disks[g.ID]) > len(own)
+	return hasReplacement && !slices.Equal(addresses, own) && !slices.ContainsFunc(addresses, isAnothers)
 }
 
 func (p *simulation) listMismatches() []hardware.Mismatch {

@@ -27,7 +27,7 @@ var (
 // the conductor are killed at random points. The host reboots, activates guests' volumes, gets a stale /dev and writes
 // to free drives. Placement and the message bus fail, and a Python API deletes ARQs. Drives fail or only pretend to
 // erase. Servers stop and start, drives move, buses are renumbered, the database is restored with or without Placement,
-// and the agent reaches an empty control plane. Drives die, also one of a server's two, and are replaced or retired.
+// and the agent reaches an empty control plane. Drives die, also one of a server's two, and are replaced or retired. Some return.
 // These invariants must hold:
 //
 //  1. A guest gets a drive with its baseline layout and no earlier data. The device state, the attach handle and
@@ -38,7 +38,8 @@ var (
 //  5. At most one erase runs on a drive.
 //  6. A server keeps its data until it is deleted. Once the agent has reported, it never starts with another drive.
 //  7. A server whose drive was erased and verified has a valid certificate that names no other server, unless the host and
-//     the database have both lost its use, or the record of its erase. No server whose data remains has one.
+//     the database have both lost its use, or the record of its erase. No server whose data remains has one, unless the drive
+//     is dead and the database has lost its bind. The certificate then omits that drive.
 //  8. The printed remedies end every problem, within [testcloud.Host.ForbidLosses]. Then every good drive is used or free, and
 //     every server starts.
 func TestInvariants(t *testing.T) {
@@ -63,7 +64,7 @@ func TestInvariants(t *testing.T) {
 	frequent := min(all.Guests, all.Certificates, 4*all.AgentsKilled, 4*all.ConductorsKilled)
 	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites,
 		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Identifications, all.Starts,
-		all.Mirrors, all.Deaths, all.NewDrives, all.Replacements, all.Retirements)
+		all.Mirrors, all.Deaths, all.NewDrives, all.Replacements, all.Retirements, all.Spares, all.Returns)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
 		t.Error("the runs do not cover every kind of event")
 	}
@@ -185,7 +186,7 @@ type tally struct {
 	Certificates, QuietPeriods                                                                   int
 	Stops, Restores, EmptyControlPlanes, Moves                                                   int
 	Renumberings, Identifications, Starts                                                        int
-	Mirrors, Deaths, NewDrives, Replacements, Retirements, LostServers                           int
+	Mirrors, Deaths, NewDrives, Replacements, Retirements, Spares, Returns                       int
 }
 
 func (a *tally) add(b tally) {
@@ -217,7 +218,8 @@ func (a *tally) add(b tally) {
 	a.NewDrives += b.NewDrives
 	a.Replacements += b.Replacements
 	a.Retirements += b.Retirements
-	a.LostServers += b.LostServers
+	a.Spares += b.Spares
+	a.Returns += b.Returns
 }
 
 // simulation is one seeded run.
@@ -225,10 +227,11 @@ type simulation struct {
 	*world
 	tally
 	drives          map[string]*disk // by address
+	dead            []*disk          // those that can return
 	guests          []*guest
 	complain        func(string)
 	servers         []*testcloud.Server // including the deleted ones
-	recordedOwners  []*testcloud.Server // the servers that the host has recorded as owners
+	recordedUses    []use               // those whose owners the host has recorded
 	lostRecords     []byte              // the erase records that were lost with the state directory
 	backups         []backup
 	pause           bindPause
@@ -252,8 +255,16 @@ type disk struct {
 	held       bool // the host has activated a volume on it
 	config     nvmesim.Config
 	baseline   nvme.Namespace
-	// hasNewBaseline means that the drive was adopted as a new one while it had a guest's layout.
-	hasNewBaseline bool
+	// adoptedLayout may have become the baseline: an operator has adopted the drive with it, and the host knew of no owner.
+	adoptedLayout *nvme.Namespace
+	// replaced is the guest whose data the drive must keep after a replacement, or nil.
+	replaced *guest
+	binds    map[string]store.BindRecord // by server
+
+	// These fields apply only to a dead drive.
+	medium      *nvmesim.Drive
+	lastAddress string
+	diedClean   bool // its device was available
 }
 
 // guest is an instance with a drive. A server with two drives has two.
@@ -304,6 +315,13 @@ func (p *simulation) run() {
 	}
 	if p.hasRepairs {
 		p.repair()
+		if p.restoreSometimes() {
+			p.repair()
+		}
+		if len(p.dead) > 0 && p.oneIn(3) {
+			p.returnDrive()
+			p.repair()
+		}
 	}
 	p.recoverAll()
 	p.checkInvariants(true)
