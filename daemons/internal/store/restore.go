@@ -27,7 +27,7 @@ type Restoration struct {
 	Replaced []string
 	// Spares lists the UUIDs of the attach handles in Devices that are new to the instance. They must pass the checks of a bind.
 	Spares []string
-	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree. That outranks another guest's definition.
+	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree.
 	Confirmed []string
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder
@@ -140,15 +140,6 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 		return out, &RestoreError{Reason: fmt.Sprintf("%s; see cyborg-manage host show %s", mismatch, r.Hostname)}
 	}
 	return out, err
-}
-
-// overrulesGuest reports whether the evidence for a restoration outranks another guest's definition. That is so if the definition
-// is uncertain, or if it names a confirmed drive, which shows that it is outdated.
-func (r Restoration) overrulesGuest(h *Host, instance string) bool {
-	isConfirmedAndDefined := func(d reconcile.Device) bool {
-		return slices.Contains(r.Confirmed, d.UUID) && slices.Contains(h.Hardware.ListGuestsOf(&d), instance)
-	}
-	return h.Hardware.IsUncertainGuest(instance) || slices.ContainsFunc(h.Devices, isConfirmedAndDefined)
 }
 
 func isSameRequests(a, b []arq.Request) bool {

@@ -16,7 +16,7 @@ import (
 // is so if the server uses a device that the database has never given it.
 func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 	host := r.site.Host
-	rival, err := Guard{Store: r.Store, Cloud: r.Cloud}.findRival(ctx, filterBound(r.plan.Current))
+	rival, err := r.Cloud.findRival(ctx, r.Store, filterBound(r.plan.Current))
 	if err != nil {
 		return false, err
 	}

@@ -46,7 +46,7 @@ func (r *restoration) checkDrivesAreStored(ctx context.Context) (refusal error) 
 			return err
 		}
 		if isDue {
-			refusal = refuse("%s; this command makes way for its drive, so repeat the command after the host's next report", cause)
+			refusal = refuse("%s; this command makes way for its drive, so repeat the command after the host's next report, with --device", cause)
 		}
 	}
 	return refusal

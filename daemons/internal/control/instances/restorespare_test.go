@@ -1,6 +1,9 @@
 package instances_test
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -101,6 +104,8 @@ func TestSwappedDrivesReturnToTheirServersAfterALostDatabase(t *testing.T) {
 			b.Must(b.host.Drives.Write(from, []byte(servers[to].ID), 8192))
 		}
 		b.host.Reboot()
+		b.setBootID("second")
+		b.Must(os.WriteFile(filepath.Join(b.host.Dir, "proc/stat"), fmt.Appendf(nil, "btime %d\n", time.Now().Unix()), 0o600))
 		b.Must(b.host.Drives.Move(moves))
 		lose(servers[failedBay])
 		b.wantRestoreError("holds the data of instance", servers[failedBay], "--device", healthyBay)

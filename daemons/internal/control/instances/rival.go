@@ -24,7 +24,7 @@ func (g Guard) checkRivals(ctx context.Context, server guardedServer) (arq.Attac
 	if hasNewARQs || server.Presence == arq.ServerDeleted {
 		return arq.AttachAllowed, nil
 	}
-	rival, err := g.findRival(ctx, server.bound)
+	rival, err := g.Cloud.findRival(ctx, g.Store, server.bound)
 	switch {
 	case err != nil:
 		return arq.AttachUnverified, err
@@ -35,20 +35,20 @@ func (g Guard) checkRivals(ctx context.Context, server guardedServer) (arq.Attac
 }
 
 // findRival takes the bound ARQs of one instance. Only database failures are errors.
-func (g Guard) findRival(ctx context.Context, bound []arq.Request) (*store.Rival, error) {
-	if rival, err := g.Store.FindRival(ctx, bound); rival != nil || err != nil {
+func (c Cloud) findRival(ctx context.Context, db GuardStore, bound []arq.Request) (*store.Rival, error) {
+	if rival, err := db.FindRival(ctx, bound); rival != nil || err != nil {
 		return rival, err
 	}
 	limited, cancel := context.WithTimeout(ctx, rivalTimeout)
 	defer cancel()
-	for _, q := range g.listSuperseded(limited, bound) {
+	for _, q := range c.listSuperseded(limited, bound) {
 		// Allocations follow a renumbering later than ARQs.
-		if renames, err := g.Store.ListRenames(ctx, q.Hostname); err != nil || len(renames) > 0 {
+		if renames, err := db.ListRenames(ctx, q.Hostname); err != nil || len(renames) > 0 {
 			return nil, err
 		}
-		consumers, _ := g.Cloud.Placement.ProviderAllocations(limited, q.DeviceRPUUID) // see rivalTimeout
+		consumers, _ := c.Placement.ProviderAllocations(limited, q.DeviceRPUUID) // see rivalTimeout
 		for _, consumer := range slices.Sorted(maps.Keys(consumers)) {
-			requests, err := g.Store.Requests(ctx, store.RequestFilter{Instance: consumer})
+			requests, err := db.Requests(ctx, store.RequestFilter{Instance: consumer})
 			if err != nil {
 				return nil, err
 			}
@@ -62,17 +62,17 @@ func (g Guard) findRival(ctx context.Context, bound []arq.Request) (*store.Rival
 
 // listSuperseded returns the ARQs of cards that lack an allocation, if Placement gives their instance another device instead.
 // For a drive, the recorded owner is better evidence.
-func (g Guard) listSuperseded(ctx context.Context, bound []arq.Request) []arq.Request {
+func (c Cloud) listSuperseded(ctx context.Context, bound []arq.Request) []arq.Request {
 	cards := slices.DeleteFunc(slices.Clone(bound), func(q arq.Request) bool { return q.Device.Type == arq.DeviceTypeNVMe })
 	if len(cards) == 0 {
 		return nil
 	}
-	allocation, err := g.Cloud.Placement.Allocations(ctx, cards[0].InstanceUUID)
+	allocation, err := c.Placement.Allocations(ctx, cards[0].InstanceUUID)
 	unallocated := slices.DeleteFunc(cards, func(q arq.Request) bool { return allocation.Has(q.DeviceRPUUID) })
 	if err != nil || len(unallocated) == 0 {
 		return nil
 	}
-	tree, err := g.Cloud.Placement.Tree(ctx, unallocated[0].Hostname)
+	tree, err := c.Placement.Tree(ctx, unallocated[0].Hostname)
 	isSubstitute := func(p reconcile.Provider) bool {
 		return isDeviceProvider(p) && allocation.Has(p.UUID) && !usesProvider(bound, p.UUID)
 	}

@@ -221,7 +221,10 @@ func (w *world) restoreWithNewDevice(server *testcloud.Server) {
 		w.Fatalf("arq restore gives %+v, want it to move the earlier drive", out)
 	}
 	pass(2 * time.Minute)
-	w.rebuildARQs(server)
+	if out := w.Manage("arq", "restore", server.ID, "--device", slotOne); out.Code != 0 {
+		w.Fatalf("arq restore --device gives %+v, want success", out)
+	}
+	server.DefineGuest(w.Host) // a hard reboot
 	if out := w.Manage("device", "retire", earlier); out.Code != 0 {
 		w.Fatalf("device retire gives %+v, want success", out)
 	}
