@@ -16,7 +16,7 @@ func (t Tool) dashboardCommand() cli.Command {
 	listen.Default = "127.0.0.1:8666"
 	return cli.Command{
 		Use: "dashboard", Short: "Serve a read-only web page of capacity, hosts, problems and erases",
-		Long:    "The pages name tenants and need no login, so only local connections are accepted. Use ssh -L from another machine.",
+		Long:    "The pages show tenants' IDs and need no login, so only local connections are accepted. Use ssh -L from another machine.",
 		Example: Program + " dashboard --listen 127.0.0.1:8666",
 		Flags:   []config.Option{listen}, Run: t.withStore((*session).serveDashboard),
 	}

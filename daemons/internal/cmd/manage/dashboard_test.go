@@ -33,16 +33,31 @@ func TestDashboardServesAHostUntilItIsStopped(t *testing.T) {
 		if _, err := fmt.Fscanf(output, "Dashboard: %s\n", &base); err != nil {
 			c.Fatal(err)
 		}
-		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get(base + "host?name=cn1")
-		if err != nil {
-			c.Fatal(err)
-		}
-		defer response.Body.Close()
-		page, _ := io.ReadAll(response.Body)
-		for _, want := range []string{"Placement: 1 total", "transport_url is missing"} {
-			if !strings.Contains(string(page), want) {
-				c.Errorf("no %q in:\n%s", want, page)
+		server := c.boot(0).InstanceUUID
+		c.nameServer(server, "secret-name")
+		for path, texts := range map[string][]string{
+			"host?name=cn1":                        {"Placement: 1 total", "transport_url is missing"},
+			"device?host=cn1&address=0000:00:00.0": {"bound to " + server},
+			"device?host=cn1&address=other":        {"unknown PCI address"},
+			"device?uuid=%00":                      {"unknown device"},
+			"device?address=0000:00:00.0":          {"unknown device"},
+		} {
+			page := c.fetchPage(base + path)
+			c.wantOmitted(page, "secret-name")
+			for _, want := range texts {
+				if !strings.Contains(page, want) {
+					c.Errorf("no %q in:\n%s", want, page)
+				}
 			}
 		}
 	})
+}
+
+func (c cloud) fetchPage(url string) string {
+	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get(url)
+	c.Must(err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	c.Must(err)
+	return string(page)
 }

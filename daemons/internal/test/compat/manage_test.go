@@ -35,6 +35,12 @@ device list --json
 device list -o wide
 device list --address 52:00 --instance INSTANCE --project PROJECT --json
 device list --state error --unschedulable --json
+device show storage-1 0000:52:00.0 --json
+device show FAILED --all --json
+device show --serial unknown
+server show INSTANCE --json
+server show FORMER --json
+server show unknown
 host list --json
 host list --problems --json
 host show storage-1 --json
@@ -93,7 +99,7 @@ operation release HANDLE --force
 // dashboardPages lists the pages that operators can bookmark.
 var dashboardPages = []string{
 	"/", "/capacity", "/hosts", "/problems", "/host?name=storage-1", "/erases", "/search?q=storage", "/profiles", "/profile?name=drive",
-	"/certificates?q=S51", "/certificate?instance=" + instanceAt(erasedDrive),
+	"/device?host=storage-1&address=0000:52:00.0", "/certificates?q=S51", "/certificate?instance=" + instanceAt(erasedDrive),
 }
 
 // describeManage returns the status of each dashboard page, and the exit code and JSON keys of each of manageLines.

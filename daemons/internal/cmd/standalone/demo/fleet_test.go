@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,6 +58,7 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	t.Parallel()
 	dashboard, _, manageLine := startDemoFleet(t)
 	words := strings.Fields(manageLine)
+	checkManualExamples(t, words[1:3])
 	for _, c := range [][2]string{
 		{strings.Join(words[3:], " "), "link_degraded"},
 		{"device show gpu-08 0000:3b:00.0", "reset by hand"},
@@ -84,6 +86,27 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 		for _, text := range texts {
 			if err != nil || !strings.Contains(string(page.Body), text) {
 				t.Errorf("/%s lacks %q: %v", path, text, err)
+			}
+		}
+	}
+}
+
+// checkManualExamples runs the commands of the manual's page. A line that ends with "..." stands for omitted text.
+func checkManualExamples(t *testing.T, configArgs []string) {
+	page, err := os.ReadFile("../../../../../docs/operator/cards-and-servers.md")
+	examples := regexp.MustCompile("(?s)\n\\$ cyborg-manage (.*?)\n(.*?)\n```").FindAllStringSubmatch(string(page), -1)
+	if err != nil || len(examples) == 0 {
+		t.Fatalf("the page has no examples: %v", err)
+	}
+	// UUIDs, times, the user, and the model, whose name depends on the machine's pci.ids.
+	varying := regexp.MustCompile(`[0-9a-f-]{36}|\d{4}-\d\d-\d\d [\d:]{8}| by [^:\n]+:|\.0 .*, slot`)
+	for _, example := range examples {
+		var out strings.Builder
+		manage.Tool{}.Main(t.Context(), service.Invocation{Args: slices.Concat(configArgs, strings.Fields(example[1])), Stdout: &out, Stderr: &out})
+		got := varying.ReplaceAllString(out.String(), "*")
+		for line := range strings.SplitSeq(varying.ReplaceAllString(example[2], "*"), "\n") {
+			if !strings.Contains(got, strings.TrimSuffix(line, "...")) {
+				t.Errorf("%s: want %q in:\n%s", example[1], line, got)
 			}
 		}
 	}
