@@ -38,7 +38,7 @@ const flagGroup = "command"
 // StringFlag declares a flag with a value. The name may be followed by a placeholder for the help, as in "listen ADDR".
 func StringFlag(name, help string) config.Option {
 	flag, placeholder, _ := strings.Cut(name, " ")
-	return config.Option{Group: flagGroup, Name: strings.ToLower(cmp.Or(placeholder, flag)), Flag: flag, Help: help}
+	return config.Option{Group: flagGroup, Name: strings.ToLower(cmp.Or(placeholder, flag)), Flag: flag, Help: help, Literal: true}
 }
 
 // BoolFlag declares a flag without a value.

@@ -106,10 +106,11 @@ func (c *Config) convertDefault(d declared) (any, error) {
 
 // convertText expands and converts one text. Lists are expanded before they are
 // split, as oslo.config does.
-func (c *Config) convertText(d declared, text string) (any, error) {
-	text, err := c.expand(text, d.name.Group)
-	if err != nil {
-		return nil, err
+func (c *Config) convertText(d declared, text string) (_ any, err error) {
+	if !d.Literal {
+		if text, err = c.expand(text, d.name.Group); err != nil {
+			return nil, err
+		}
 	}
 	value, err := d.parse(text)
 	if err == nil && d.Validate != nil && value != nil {

@@ -58,6 +58,8 @@ type Option struct {
 	FlagSince int
 	// Secret values are masked wherever the configuration is shown.
 	Secret bool
+	// Literal values have no $name references.
+	Literal bool
 	// Mutable options are applied when the files are read again on HUP.
 	Mutable bool
 	// Required options must have a value.
