@@ -267,9 +267,8 @@ packages:
   daemons/internal/drivers/pciids: [pci, pci/pciids]
   # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
   daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/openstack/nova,
-    daemons/internal/protection, daemons/internal/remedy, daemons/internal/shellword, daemons/internal/store, internal/erasepolicy,
-    internal/spelling, pci, reconcile, reconcile/placement, rpc]
+    daemons/internal/openstack/nova, daemons/internal/protection, daemons/internal/remedy, daemons/internal/shellword,
+    daemons/internal/store, internal/erasepolicy, internal/spelling, pci, reconcile, reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
   daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
     daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile, reconcile/placement]

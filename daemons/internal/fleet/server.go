@@ -60,8 +60,9 @@ type FormerDevice struct {
 	UUID string `json:"device_uuid"`
 }
 
-// Server returns the details of a server, or a *[NotFoundError] if neither the database nor Nova shows it.
-func (r *Reader) Server(ctx context.Context, id string) (*ServerDetails, error) {
+// Server returns the details of a server, or a *[NotFoundError] if neither the database nor Nova shows it. The guard is
+// that of the API.
+func (r *Reader) Server(ctx context.Context, id string, guard instances.Guard) (*ServerDetails, error) {
 	answer := r.askNova(ctx, id)
 	requests, err := r.Store.Requests(ctx, store.RequestFilter{Instance: id})
 	if err != nil {
@@ -78,7 +79,7 @@ func (r *Reader) Server(ctx context.Context, id string) (*ServerDetails, error) 
 	if err := r.addServerProblems(ctx, v, answer); err != nil {
 		return nil, err
 	}
-	v.Start = r.checkStart(ctx, v, requests, answer)
+	v.Start = r.checkStart(ctx, guard, v, requests, answer)
 	return v, nil
 }
 

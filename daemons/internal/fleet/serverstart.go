@@ -33,16 +33,15 @@ type Start struct {
 }
 
 // checkStart runs the check that the API runs when Nova lists a server's ARQs, and explains its result.
-func (r *Reader) checkStart(ctx context.Context, v *ServerDetails, requests []arq.Request, answer novaAnswer) Start {
+func (r *Reader) checkStart(ctx context.Context, guard instances.Guard, v *ServerDetails, requests []arq.Request, answer novaAnswer) Start {
 	if len(requests) == 0 {
 		return v.explainLackOfARQs()
 	}
 	if i := slices.IndexFunc(requests, func(q arq.Request) bool { return !q.State.Resolved() }); i >= 0 {
 		return Start{Verdict: StartWaiting, Detail: fmt.Sprintf("ARQ %s is in the state %s", requests[i].UUID, requests[i].State)}
 	}
-	guard := instances.Guard{Store: r.Store, Cloud: instances.Cloud{Placement: r.Placement, Nova: r.Nova}}
 	if v.IsNovaDown {
-		guard.Cloud.Nova = unreachableNova{r.Nova, answer.err}
+		guard.Cloud.Nova = unreachableNova{guard.Cloud.Nova, answer.err}
 	}
 	if r.Placement == nil && r.PlacementErr != nil {
 		v.Missing = append(v.Missing, Gap{"Placement", "check that the server is on the host of its devices", r.PlacementErr.Error()})

@@ -5,13 +5,16 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 )
 
+// Guard returns the check that the API runs before a server starts.
+func (p *Plane) Guard() instances.Guard { return instances.Guard{Store: p.deps.Store, Cloud: p.Cloud} }
+
 // addAPI builds the handler of the REST API. In development mode, cyborg-api has no Placement to update or to ask
 // about an instance's host.
 func (p *Plane) addAPI() (err error) {
 	settings := *p.deps.API
 	settings.Store, settings.Conductor, settings.Teardown, settings.Log = p.store, rpcConductor{p.Conductors}, p.Teardown, p.log
 	settings.Programmer = &programmer{store: p.store, agents: p.agents, leases: p.leases, log: p.log}
-	settings.HostGuard = instances.Guard{Store: p.deps.Store, Cloud: p.Cloud}
+	settings.HostGuard = p.Guard()
 	if cloud := p.deps.OpenStack; cloud.Placement != nil {
 		settings.Inventories = p.Capacity
 		settings.Rebinds = p.Cloud

@@ -33,7 +33,10 @@ func (s *session) showServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	details, err := reader.Server(ctx, id)
+	if err := s.assemble(ctx); err != nil {
+		return err
+	}
+	details, err := reader.Server(ctx, id, s.plane.Guard())
 	if err != nil {
 		return adviseListing(err, Program+" arq list")
 	}
