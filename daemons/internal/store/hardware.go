@@ -324,13 +324,15 @@ func (t *tx) readHardware(ctx context.Context, f *Fleet, q FleetQuery) error {
 	}, query, args...)
 }
 
+const selectUnusableHost = "SELECT 1 FROM go_cyborg_hardware WHERE hostname = ? AND has_unusable = TRUE"
+
 // hasUnusable is a cheap check whether [reconcile.HostFacts.Unusable] or [reconcile.HostFacts.Guests] can have entries.
 // If so, the host has a topology.
 func (t *tx) hasUnusable(ctx context.Context, host string) (bool, error) {
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
 		return false, err
 	}
-	return t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_hardware WHERE hostname = ? AND has_unusable = TRUE", host)
+	return t.selectOne(ctx, new(int), selectUnusableHost, host)
 }
 
 // readUsageWithUnusable is like readUsage, but also reads which functions are unusable or defined for a guest.

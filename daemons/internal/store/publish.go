@@ -101,7 +101,11 @@ func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) (lost []rec
 	}
 	claims = slices.Clone(claims)
 	slices.SortFunc(claims, func(a, b reconcile.Claim) int { return int(a.ID - b.ID) })
-	err = s.write(ctx, "Offer", func(t *tx) error {
+	write := s.write
+	if len(claims) == 1 { // frequent in a first report, which publishes each deployable as soon as Placement has it
+		write = s.writeOne
+	}
+	err = write(ctx, "Offer", func(t *tx) error {
 		lost = nil
 		return forEachChunk(claims, maxIn, func(part []reconcile.Claim) error {
 			n, err := t.publishClaims(ctx, part)

@@ -127,11 +127,13 @@ func (s *Store) RemoveTopology(ctx context.Context, host string) error {
 	})
 }
 
+// joinUsedHandles selects the handles of a deployable p that have a current or former holder.
+const joinUsedHandles = " JOIN attach_handles h ON h.deployable_id = p.id WHERE (h.in_use = TRUE OR h.updated_at IS NOT NULL)"
+
 // FindUsedHost returns the host of the named deployable, or "" if no handle that can affect the deployable has a current or
 // former holder. Those are the handles of its device, and all handles of a host with a topology. A report of new devices
 // can thus skip calling [Store.Fleet] for each deployable. A host that has unusable functions is always returned.
 func (s *Store) FindUsedHost(ctx context.Context, deployable string) (host string, err error) {
-	const isUsed = " JOIN attach_handles h ON h.deployable_id = p.id WHERE (h.in_use = TRUE OR h.updated_at IS NOT NULL)"
 	var own struct {
 		Host   string `db:"hostname"`
 		IsUsed bool   `db:"is_used"`
@@ -140,14 +142,10 @@ func (s *Store) FindUsedHost(ctx context.Context, deployable string) (host strin
 		if extended, err := t.hasExtensions(ctx); !extended {
 			return err
 		}
-		found, err := t.selectOne(ctx, &own, "SELECT d.hostname, EXISTS (SELECT 1 FROM deployables p"+isUsed+" AND p.device_id = d.id) AS is_used"+
+		found, err := t.selectOne(ctx, &own, "SELECT d.hostname, EXISTS (SELECT 1 FROM deployables p"+joinUsedHandles+" AND p.device_id = d.id) AS is_used"+
 			" FROM deployables q JOIN devices d ON d.id = q.device_id WHERE q.name = ? ORDER BY q.id LIMIT 1", deployable)
 		if found && !own.IsUsed {
-			found, err = t.selectOne(ctx, &own.IsUsed, "SELECT EXISTS (SELECT 1 FROM devices d JOIN deployables p ON p.device_id = d.id"+isUsed+
-				" AND d.hostname = ?) FROM go_cyborg_topologies WHERE hostname = ?", own.Host, own.Host)
-		}
-		if found && err == nil && !own.IsUsed {
-			own.IsUsed, err = t.hasUnusable(ctx, own.Host)
+			own.IsUsed, err = t.isTopologyUsed(ctx, own.Host)
 		}
 		return err
 	})
@@ -155,4 +153,21 @@ func (s *Store) FindUsedHost(ctx context.Context, deployable string) (host strin
 		return "", err
 	}
 	return own.Host, nil
+}
+
+// isTopologyUsed reports whether a host has a topology, and also a used handle or an unusable function. It takes one
+// statement, because a first report asks for each deployable.
+func (t *tx) isTopologyUsed(ctx context.Context, host string) (isUsed bool, err error) {
+	hasHardwareTable, err := t.hasVersion(ctx, hardwareVersion)
+	if err != nil {
+		return false, err
+	}
+	condition := "EXISTS (SELECT 1 FROM devices d JOIN deployables p ON p.device_id = d.id" + joinUsedHandles + " AND d.hostname = ?)"
+	args := []any{host}
+	if hasHardwareTable {
+		condition += " OR EXISTS (" + selectUnusableHost + ")"
+		args = append(args, host)
+	}
+	_, err = t.selectOne(ctx, &isUsed, "SELECT "+condition+" FROM go_cyborg_topologies WHERE hostname = ?", append(args, host)...)
+	return isUsed, err
 }
