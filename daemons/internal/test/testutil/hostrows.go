@@ -10,7 +10,8 @@ import (
 
 const (
 	// copyIDStep is the difference between the row IDs of consecutive copies. The original IDs must be lower.
-	copyIDStep = 1_000_000
+	// The IDs of 10,000 copies fit into a 32-bit column.
+	copyIDStep = 200_000
 
 	rowsPerInsert = 1000
 )
