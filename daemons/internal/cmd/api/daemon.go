@@ -40,6 +40,7 @@ func Main(ctx context.Context, v service.Invocation) int {
 // logAPIWarnings logs the startup warnings about the API's own options.
 func logAPIWarnings(cfg *config.Config, policy *policyfile.Loader, log *slog.Logger) {
 	policy.Log(log)
+	warnOfOpenInventory(cfg, policy.Enforcer(), log)
 	path, warnings := paste.Check(cfg)
 	for _, text := range warnings {
 		log.Warn("paste configuration: "+text, "file", path)

@@ -78,9 +78,7 @@ func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Ca
 		return api.Caller{}, errors.New("specify the caller with either --role ROLE, which may be repeated, or --token TOKEN")
 	}
 	if len(roles) > 0 {
-		return api.Caller{Context: rpc.RequestContext{
-			User: "user", ProjectID: "project", Roles: roles, IsAdmin: slices.Contains(roles, "admin"), IsAdminProject: true,
-		}}, nil
+		return newCallerWithRoles(roles...), nil
 	}
 	callers, err := authtoken.New(authtoken.OptionsOf(cfg))
 	if err != nil {
@@ -93,6 +91,13 @@ func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Ca
 	}
 	request.Header.Set("X-Auth-Token", token)
 	return callers.Authenticate(request)
+}
+
+// newCallerWithRoles returns a user who has the roles in an arbitrary project.
+func newCallerWithRoles(roles ...string) api.Caller {
+	return api.Caller{Context: rpc.RequestContext{
+		User: "user", ProjectID: "project", Roles: roles, IsAdmin: slices.Contains(roles, "admin"), IsAdminProject: true,
+	}}
 }
 
 func printAnswers(call *cli.Call, answers []policy.Answer) error {
