@@ -58,6 +58,9 @@ connection = sqlite:////var/lib/cyborg/test.sqlite
 [placement]
 auth_type = none
 endpoint_override = http://127.0.0.1:8778
+[nova]
+auth_type = none
+endpoint_override = http://127.0.0.1:8778/compute
 EOF
 runuser -u cyborg -- cyborg-dbsync create_schema
 mkdir /etc/systemd/system/cyborg-conductor.service.d
@@ -75,8 +78,7 @@ func (s *system) expectConductors(want string) {
 }
 
 func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
-	page := pageScripts(t, "migrate.md", 4)
-	prepare, switchToGo, rollBack, removePython := page[0], page[1], page[2], page[3]
+	page := readMigrationPage(t)
 	s := bootSystem(t)
 	s.run(startPythonConductor)
 	s.expectConductors("active inactive")
@@ -90,19 +92,19 @@ func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	s.expectConductors("active inactive")
 	s.expectUnchanged(showPID+" cyborg-conductor", pythonPID)
 
-	s.run(prepare + switchToGo)
+	s.run(page.prepare + page.upgradeDatabase + page.switchConductors)
 	s.expectConductors("inactive active")
 	s.expect(showEnabled+" cyborg-agent go-cyborg-agent", "enabled disabled")
 	pid := s.run(showPID + " go-cyborg-conductor")
 	s.run("apt-get install -y --reinstall cyborg-conductor") // runs the maintainer scripts of an update
 	s.expectConductors("inactive active")
 	s.expect(showPID+" go-cyborg-conductor", strings.TrimSpace(pid))
-	s.run(rollBack)
+	s.run(page.restoreConductors)
 	s.expectConductors("active inactive")
 	s.run("systemctl start go-cyborg-conductor")
 	s.expectConductors("inactive active")
 
-	s.run(removePython)
+	s.run(page.removePython)
 	s.expectConductors("inactive active")
 	s.expect("readlink /usr/bin/cyborg-dbsync", "/usr/libexec/go-cyborg/cyborg-dbsync")
 	s.expectUnchanged(describeFiles, files)

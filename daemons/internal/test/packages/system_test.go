@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,42 +18,53 @@ import (
 )
 
 var (
-	rootDir = flag.String("root", "", "Debian root directory with systemd")
-	baseDir = flag.String("base", "", "minimal Debian root directory for the base image")
-	distDir = flag.String("dist", "", "output directory of make dist")
-	nfpm    = flag.String("nfpm", "", "the nfpm program, which packages the previous release")
+	rootDir     = flag.String("root", "", "Debian root directory with systemd")
+	cyborg14Dir = flag.String("cyborg14", "", "Debian root directory with systemd and Cyborg 14")
+	baseDir     = flag.String("base", "", "minimal Debian root directory for the base image")
+	distDir     = flag.String("dist", "", "output directory of make dist")
+	nfpm        = flag.String("nfpm", "", "the nfpm program, which packages the previous release")
 )
 
-// system is a booted, disposable copy of the Debian root. Its only network interface is its own loopback.
+// system is a booted, disposable copy of a Debian root.
 type system struct {
 	t   *testing.T
 	pid string // of its systemd
 }
 
-// bootSystem mounts the packages at /dist. Each further mount is "DIRECTORY:PATH", and read-only too.
+// bootSystem boots a system whose only network interface is its own loopback. Each mount is "DIRECTORY:PATH", and read-only.
 func bootSystem(t *testing.T, mounts ...string) *system {
 	t.Helper()
-	if *rootDir == "" || *distDir == "" {
-		t.Fatal("-root and -dist are required; run make packages")
+	args := []string{"--private-network"}
+	for _, mount := range mounts {
+		args = append(args, "--bind-ro", mount)
+	}
+	return bootRoot(t, *rootDir, args...)
+}
+
+// bootRoot boots a copy of root with the packages at /dist. args are further arguments of systemd-nspawn.
+func bootRoot(t *testing.T, root string, args ...string) *system {
+	t.Helper()
+	if root == "" || *distDir == "" {
+		t.Fatal("-root, -cyborg14 and -dist are required; run make packages")
 	}
 	console, err := os.Create(filepath.Join(t.TempDir(), "console"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer console.Close()
-	nspawn := exec.CommandContext(t.Context(), "systemd-nspawn", "--boot", "--directory", *rootDir, "--volatile=overlay",
-		"--private-network", "--register=no", "--keep-unit", "--link-journal=no", "--console=read-only", "--hostname=localhost",
+	nspawn := exec.Command("systemd-nspawn", "--boot", "--directory", root, "--volatile=overlay",
+		"--register=no", "--keep-unit", "--link-journal=no", "--console=read-only", "--hostname=localhost",
 		"--bind-ro", *distDir+":/dist")
-	for _, mount := range mounts {
-		nspawn.Args = append(nspawn.Args, "--bind-ro", mount)
-	}
+	nspawn.Args = append(nspawn.Args, args...)
 	nspawn.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
 	nspawn.Stdout, nspawn.Stderr = console, console
-	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) }
 	if err := nspawn.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { nspawn.Wait() })
+	t.Cleanup(func() { // not through the test's context, so that other cleanups can still read the logs
+		nspawn.Process.Signal(syscall.SIGTERM)
+		nspawn.Wait()
+	})
 
 	deadline := time.After(3 * time.Minute)
 	for {
@@ -110,7 +120,7 @@ func (s *system) run(script string) string {
 
 // recentLogs returns the end of the journal and of the log files that exist.
 func (s *system) recentLogs() []byte {
-	logs, _ := s.command(s.t.Context(), "journalctl -n 60; tail -n 15 /var/log/go-cyborg/* /var/log/cyborg/*").Output()
+	logs, _ := s.command(context.Background(), "journalctl -n 60; tail -n 15 /var/log/go-cyborg/* /var/log/cyborg/*").Output()
 	return logs
 }
 
@@ -128,21 +138,4 @@ func (s *system) expectUnchanged(script, earlier string) {
 	if diff := cmp.Diff(earlier, s.run(script)); diff != "" {
 		s.t.Errorf("%s\nprints something else (-earlier +now):\n%s\n%s", script, diff, s.recentLogs())
 	}
-}
-
-// pageScripts returns the sh code blocks of an operator page. The count ensures that no block is left untested.
-func pageScripts(t *testing.T, page string, count int) []string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../../../docs/operator", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var scripts []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(text, -1) {
-		scripts = append(scripts, string(block[1]))
-	}
-	if len(scripts) != count {
-		t.Fatalf("%s has %d sh blocks, but the test runs %d", page, len(scripts), count)
-	}
-	return scripts
 }

@@ -50,7 +50,7 @@ func (s *Stack) Ready(name string) {
 func (s *Stack) GoConductor(config string) (stop func()) {
 	s.T.Helper()
 	stop = s.Run("conductor", conductorcmd.Daemon{}.Main, config)
-	s.waitForConductor(s.GoLog("conductor"))
+	s.WaitForConductor(s.GoLog("conductor"))
 	return stop
 }
 
@@ -66,12 +66,12 @@ func (s *Stack) PythonConductorProcess(config string) (pid int, stop func()) {
 	s.T.Helper()
 	log := s.Dir + "/python-conductor.log"
 	p := s.start("cyborg-conductor", "cyborg-conductor", "--config-file", s.Dir+"/"+config, "--log-file", log)
-	s.waitForConductor(p.log, s.Root+log)
+	s.WaitForConductor(p.log, s.Root+log)
 	return p.cmd.Process.Pid, p.stop
 }
 
-// waitForConductor waits until exactly one conductor serves the topic.
-func (s *Stack) waitForConductor(logs ...string) {
+// WaitForConductor waits until exactly one conductor serves the topic.
+func (s *Stack) WaitForConductor(logs ...string) {
 	s.T.Helper()
 	s.Until("a conductor consumes", func() bool {
 		out, err := exec.Command("rabbitmqctl", "-q", "list_queues", "-p", s.Name, "name", "consumers").Output()

@@ -3,6 +3,7 @@ package peerstack
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,18 +12,20 @@ import (
 	"testing"
 )
 
-// Nova is a stub of the compute API that accepts and records every external event. It knows no servers.
+// Nova is a stub of the compute API that accepts and records every external event. It knows only the servers of
+// [Nova.AddServer].
 type Nova struct {
 	URL string
 
-	mu     sync.Mutex
-	events []string
-	during func()
+	mu      sync.Mutex
+	events  []string
+	during  func()
+	servers map[string]string // the JSON of each server, by UUID
 }
 
 func newNova(t *testing.T) *Nova {
 	t.Helper()
-	n := &Nova{}
+	n := &Nova{servers: map[string]string{}}
 	server := httptest.NewServer(n)
 	t.Cleanup(server.Close)
 	n.URL = server.URL
@@ -34,8 +37,7 @@ func (n *Nova) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	raw, _ := io.ReadAll(r.Body)
 	w.Header().Set("Content-Type", "application/json")
 	if strings.HasPrefix(r.URL.Path, "/v2.1/servers") {
-		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprint(w, `{"itemNotFound": {"code": 404, "message": "Instance could not be found."}}`)
+		n.serveServers(w, r)
 		return
 	}
 	if r.Method != http.MethodPost {
@@ -51,6 +53,41 @@ func (n *Nova) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		during()
 	}
 	_, _ = w.Write(raw)
+}
+
+// serveServers shows a server or lists all. A stub without servers answers 404 to both.
+func (n *Nova) serveServers(w http.ResponseWriter, r *http.Request) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	id := strings.TrimPrefix(r.URL.Path, "/v2.1/servers/")
+	isList := id == "detail" && len(n.servers) > 0
+	wantsOthers := r.URL.Query().Has("deleted") || r.URL.Query().Has("marker")
+	switch {
+	case isList && wantsOthers:
+		fmt.Fprint(w, `{"servers": []}`)
+	case isList:
+		fmt.Fprintf(w, `{"servers": [%s]}`, strings.Join(slices.Sorted(maps.Values(n.servers)), ", "))
+	case n.servers[id] != "":
+		fmt.Fprintf(w, `{"server": %s}`, n.servers[id])
+	default:
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, `{"itemNotFound": {"code": 404, "message": "Instance could not be found."}}`)
+	}
+}
+
+// AddServer makes Nova show an active server on [Host], whose flavor has a device profile.
+func (n *Nova) AddServer(id, project, profile string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.servers[id] = fmt.Sprintf(`{"id": %q, "tenant_id": %q, "status": "ACTIVE", "flavor": {"extra_specs": {"accel:device_profile": %q}}, `+
+		`"OS-EXT-SRV-ATTR:host": %[4]q, "OS-EXT-SRV-ATTR:hypervisor_hostname": %[4]q}`, id, project, profile, Host)
+}
+
+// RemoveServer makes Nova forget a server.
+func (n *Nova) RemoveServer(id string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.servers, id)
 }
 
 // Events returns the bodies of the event requests received so far.
