@@ -32,6 +32,7 @@ func RunBindHistory(t *testing.T, target Target) {
 		{"a handle in conflict is not restored", restoreRefusesConflict},
 		{"a set belongs to one instance", setBelongsToOneInstance},
 		{"four instances bind one set at once", raceForOneSet},
+		{"the order of members survives a replacement and a restoration", orderSurvivesReplacementAndRestoration},
 		{"the cleanup of a set waits for every member", cleanupOfSetWaitsForEveryMember},
 		{"only its holder binds the members of a withdrawn set", onlyHolderBindsMembersOfWithdrawnSet},
 		{"the failure of a cleaner is kept until a retry", failureOfCleanerIsKeptUntilRetry},
