@@ -59,6 +59,7 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("RenumberedDrivesStayWithTheirServers", testRenumbering)
 	c.runLongCase("NovaVGPUFlavorIsNamedAndKeptOff", testNovaVGPUFlavor)
 	c.subtest("Sets", testSets)
+	c.subtest("Scheduling", testScheduling)
 	c.runLongCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)

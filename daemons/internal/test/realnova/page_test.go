@@ -3,7 +3,9 @@
 package realnova_test
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
@@ -75,6 +77,38 @@ func (p *page) runThrough(text string) string {
 	}
 	p.T.Fatalf("the page has no further command with %q", text)
 	return ""
+}
+
+// takeConfig returns the page's next step, which must be a block of configuration, instead of giving it to the agent.
+func (p *page) takeConfig() string { return p.takeBlock("ini") }
+
+// expectShownOutput checks that a command has printed the lines of the page's next step, a block of text. It ignores the width of
+// columns, and the words that depend on the machine.
+func (p *page) expectShownOutput(output string, varying ...string) {
+	p.T.Helper()
+	for line := range strings.Lines(p.takeBlock("text")) {
+		var words []string
+		for word := range strings.FieldsSeq(line) {
+			if slices.Contains(varying, word) {
+				words = append(words, ".+")
+			} else {
+				words = append(words, regexp.QuoteMeta(cmp.Or(p.values[word], word)))
+			}
+		}
+		if !regexp.MustCompile("(?m)^ *" + strings.Join(words, " +") + " *$").MatchString(output) {
+			p.T.Errorf("the page shows %q, but the output is:\n%s", line, output)
+		}
+	}
+}
+
+func (p *page) takeBlock(language string) string {
+	p.T.Helper()
+	if len(p.steps) == 0 || p.steps[0][1] != language {
+		p.T.Fatalf("the page does not continue with a block of %s", language)
+	}
+	block := p.steps[0][2]
+	p.steps = p.steps[1:]
+	return unindent(block)
 }
 
 func (p *page) runLine(command string) string {

@@ -38,6 +38,7 @@ var flavors = map[string][]string{
 	"board": slices.Repeat([]string{boardClass}, len(setAddresses)),
 
 	"scrubbed": {"CUSTOM_SCRUBBED"},
+	"wide":     slices.Repeat([]string{"CUSTOM_SCRUBBED"}, len(setAddresses)),
 	"mirror":   {"CUSTOM_NVME", "CUSTOM_NVME"},
 }
 

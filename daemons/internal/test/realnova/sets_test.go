@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +32,9 @@ const (
 var setAddresses = []string{
 	"0000:c1:00.0", "0000:c2:00.0", "0000:c3:00.0", "0000:c4:00.0", "0000:c5:00.0", "0000:c6:00.0", "0000:c7:00.0", "0000:c8:00.0",
 }
+
+// definedBus matches the host's bus of a device in a guest's definition.
+var definedBus = regexp.MustCompile(`bus='0x(\w+)'`)
 
 func numaNodeOf(address string) int { return slices.Index(setAddresses, address) % 2 }
 
@@ -70,7 +75,7 @@ func (c cloud) openSetsPage(h *host) *page {
 	p := c.openPage("multi-gpu.md", h)
 	p.agentConfig = h.agentConfig()
 	p.steps[0][2] = strings.ReplaceAll(p.steps[0][2], pageCommand, script)
-	h.setRules = p.steps[0][2]
+	h.setRules = unindent(p.steps[0][2])
 	return p
 }
 
@@ -94,6 +99,24 @@ func (c cloud) expectWholeSets(s *server) {
 	}
 	isWhole := len(perNode)*setSize == len(flavors[s.flavor]) && perNode[0]%setSize == 0 && perNode[1]%setSize == 0
 	testutil.Must(c.T, errorUnless(isWhole, "the cards of %s server %s by NUMA node: %v", s.flavor, s.id, perNode))
+	c.expectOrderedGPUs(s)
+}
+
+// expectOrderedGPUs checks the order in which Nova has passed a server's GPUs to the hypervisor: set by set, and by address.
+func (c cloud) expectOrderedGPUs(s *server) {
+	c.T.Helper()
+	isForeign := func(address string) bool { return s.host.attachedGuest(address) != s.id }
+	want := slices.DeleteFunc(slices.Clone(setAddresses), isForeign)
+	if slices.Contains(flavors[s.flavor], setClass) {
+		slices.SortStableFunc(want, func(a, b string) int { return numaNodeOf(a) - numaNodeOf(b) })
+	}
+	var got []string
+	for _, bus := range definedBus.FindAllStringSubmatch(c.readFile(filepath.Join(s.host.guestDir, s.id+".xml")), -1) {
+		got = append(got, "0000:"+bus[1]+":00.0")
+	}
+	if len(got) != len(flavors[s.flavor]) || !slices.Equal(got, want) {
+		c.T.Errorf("%s server %s has its GPUs in the order %v, want %v", s.flavor, s.id, got, want)
+	}
 }
 
 func (c cloud) expectClearedGPUs(h *host, addresses []string) {
@@ -115,9 +138,10 @@ func testSets(c cloud) {
 	c.startAgent(c.cn2)
 	p.runThrough("restart go-cyborg-agent")
 	c.verify()
-	c.expectText(p.runThrough("device list"), setAddresses[0], setAddresses[1])
+	p.values["compute-2"] = c.cn2.name
+	p.expectShownOutput(p.runThrough("device list"), "8086:0bd5") // pci.ids may name the model
 	explanation := p.runThrough("profile explain")
-	c.expectText(explanation, "2 hosts have")
+	p.expectShownOutput(explanation)
 	testutil.Must(c.T, errorUnless(!strings.Contains(explanation, "Warning"), "%s", explanation))
 
 	c.runCase("PageStartsAServerWithEightCards", func(c cloud) {
@@ -127,14 +151,36 @@ func testSets(c cloud) {
 		c.waitForSpawn(s, nil)
 		c.expectWholeSets(s)
 		c.eventually("the other devices are free", c.compareAll)
+
+		withoutSets := strings.TrimSuffix(c.cn1.agentConfig(), c.cn1.setRules)
+		c.Write("labels.conf", c.readFile(c.File("cyborg.conf"))+withoutSets+p.takeConfig())
+		c.expectText(c.mustRun(c.cn1.agentMain(), "labels.conf", "explain"), "label pair-a", "label pair-b")
 	})
 	p.steps = nil // the case above may not be selected
+	c.runCase("OrderIsTheSameOnBothHostsAndInBothAPIs", testOrderOfMembers)
 	c.runCase("TwoServersShareAHostAndOneIsShelved", testServersWithFourCards)
 	c.runCase("MultiCreateGivesEachServerASet", testMultiCreateWithSets)
 	c.runCase("EvacuationFailsAndThenSucceeds", testEvacuationWithSets)
 	c.expectClearedGPUs(c.cn1, setAddresses)
 	c.expectClearedGPUs(c.cn2, setAddresses)
 	c.expectCleanAudit()
+}
+
+func testOrderOfMembers(c cloud) {
+	defer c.PythonAPI()()
+	for _, h := range c.hosts() {
+		s := c.create(alice, "eight", h)
+		c.expectOrderedGPUs(s)
+		c.hardReboot(s, alice)
+		c.expectOrderedGPUs(s)
+
+		_, want, _ := c.listARQs(s, alice)
+		status, _, response := c.Call(c.Token(alice, alice), http.MethodGet, c.URL("cyborg")+"/v2/accelerator_requests?instance="+s.id, nil)
+		got, _ := response["arqs"].([]any)
+		if !slices.EqualFunc(got, want, func(a any, b arq) bool { return a.(object)["uuid"] == b.UUID }) {
+			c.T.Errorf("Python's API answers %d %v, want the order of %v", status, response, want)
+		}
+	}
 }
 
 func testServersWithFourCards(c cloud) {
