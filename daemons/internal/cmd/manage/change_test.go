@@ -15,8 +15,8 @@ import (
 
 // readingCommands lists the commands that change nothing. Every other one needs a case in listChangeCases.
 var readingCommands = []string{
-	"arq list", "audit", "audit-log", "capacity", "dashboard", "device list", "health", "host list", "host plan", "host show", "nvme certificate",
-	"nvme list", "nvme records", "nvme verify-certificate", "nvme verify-chain", "operation list", "profile explain",
+	"arq list", "audit", "audit-log", "capacity", "dashboard", "device list", "device show", "health", "host list", "host plan", "host show",
+	"nvme certificate", "nvme list", "nvme records", "nvme verify-certificate", "nvme verify-chain", "operation list", "profile explain", "server show",
 }
 
 func listCommands(parent cli.Command, path string) (names []string) {
