@@ -67,7 +67,7 @@ func (s *session) listDevices(ctx context.Context) error {
 // resolveHolders replaces the names in a filter by IDs. A holder's stored ID is never a name, whatever its form.
 func (s *session) resolveHolders(ctx context.Context, o *fleet.Overview, f fleet.Filter) (_ fleet.Filter, err error) {
 	if f.Instance != "" && len(o.Devices(fleet.Filter{Instance: f.Instance})) == 0 {
-		if f.Instance, err = s.resolveServerIn(ctx, f.Instance, names.ExistingElseDeleted); err != nil {
+		if f.Instance, err = s.resolveRecordedServer(ctx, f.Instance, names.ExistingElseDeleted); err != nil {
 			return f, err
 		}
 	}

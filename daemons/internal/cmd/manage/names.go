@@ -3,11 +3,13 @@ package manage
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // newDirectory returns the sources of names that are configured. It sends no request.
@@ -34,14 +36,46 @@ func (s *session) resolveServer(ctx context.Context, text string) (string, error
 
 // resolveServerIn never takes a UUID for a name, because a tenant can name a server after another one's UUID.
 func (s *session) resolveServerIn(ctx context.Context, text string, scope names.Scope) (string, error) {
-	if id, err := uuid.Parse(text); err == nil {
-		return id.String(), nil
+	if uuid.Validate(text) == nil { // Parse alone would accept a UUID between any two characters
+		return uuid.MustParse(text).String(), nil
 	}
 	if text == "" {
 		return "", cli.Usagef("the server's name or UUID is empty")
 	}
 	defer s.announceWait("Nova")()
 	return s.newDirectory(ctx).FindServer(ctx, text, scope)
+}
+
+// resolveRecordedServer is resolveServerIn for a view of a server's past. A stored ID is never a name, whatever its form: the
+// Python API accepts any text as an instance's ID.
+func (s *session) resolveRecordedServer(ctx context.Context, text string, scope names.Scope) (string, error) {
+	if text == "" || isCanonicalUUID(text) {
+		return s.resolveServerIn(ctx, text, scope)
+	}
+	isStored, err := s.isStoredInstance(ctx, text)
+	switch {
+	case err != nil && !store.IsUnsupportedText(err):
+		return "", err
+	case isStored:
+		return text, nil
+	}
+	return s.resolveServerIn(ctx, text, scope)
+}
+
+func isCanonicalUUID(text string) bool {
+	id, err := uuid.Parse(text)
+	return err == nil && strings.EqualFold(text, id.String())
+}
+
+func (s *session) isStoredInstance(ctx context.Context, id string) (bool, error) {
+	if binds, err := s.store.BindHistory(ctx, strings.ToLower(id)); err != nil || len(binds) > 0 {
+		return len(binds) > 0, err
+	}
+	if requests, err := s.store.Requests(ctx, store.RequestFilter{Instance: id}); err != nil || len(requests) > 0 {
+		return len(requests) > 0, err
+	}
+	records, err := s.store.EraseRecords(ctx, store.EraseFilter{Instance: id})
+	return len(records) > 0, store.IgnoreNoExtensions(err)
 }
 
 // resolveProject reads the ID or the name of a project.

@@ -13,7 +13,7 @@ func (c cloud) nameServer(id, name string) {
 
 func TestServerNameMatchesOnlyItself(t *testing.T) {
 	withCloud(t, func(c cloud) {
-		names := []string{"web.1", "web-1", "WEB-1", "web-10", "web|1", ".*", "$HOME $$", "(a&b=[", "wéb 🙂\n"}
+		names := []string{"web.1", "web-1", "WEB-1", "web-10", "web|1", ".*", "$HOME $$", "(a&b=[", "wéb 🙂\n", "a392b6a46-6f33-5ecb-9304-a77cb8081da7b"}
 		c.report(len(names))
 		ids := map[string]string{}
 		for card, name := range names {

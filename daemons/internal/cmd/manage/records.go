@@ -50,12 +50,8 @@ func (s *session) readRecordFilter(ctx context.Context) (store.EraseFilter, erro
 	if filter.Instance == "" {
 		return filter, nil
 	}
-	// A stored owner is never a name, whatever its form.
-	records, err := s.store.EraseRecords(ctx, store.EraseFilter{Instance: filter.Instance})
-	if err != nil || len(records) > 0 {
-		return filter, err
-	}
-	filter.Instance, err = s.resolveServerIn(ctx, filter.Instance, names.ExistingAndDeleted)
+	var err error
+	filter.Instance, err = s.resolveRecordedServer(ctx, filter.Instance, names.ExistingAndDeleted)
 	return filter, err
 }
 

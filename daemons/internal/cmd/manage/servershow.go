@@ -29,7 +29,7 @@ type serverView struct {
 
 func (s *session) showServer(ctx context.Context) error {
 	reader := s.newFleetReader(ctx)
-	id, err := s.resolveServerIn(ctx, s.Args[0], names.ExistingElseDeleted)
+	id, err := s.resolveRecordedServer(ctx, s.Args[0], names.ExistingElseDeleted)
 	if err != nil {
 		return err
 	}
