@@ -328,6 +328,8 @@ packages:
   daemons/internal/test/driverkit: []
   # applies maintenance events to every kind of outgoing connection, with real servers.
   daemons/internal/test/maintenance: []
+  # lets a test run the commands of a manual page and compare their output. Out of scope: imports of the product.
+  daemons/internal/test/manual: []
   # tests NVMe cleanup across agent, conductor and database, with simulated drives and injected faults.
   daemons/internal/test/nvmecleanup: []
   # tests the memory of a real cyborg-api under overload.

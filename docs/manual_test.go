@@ -41,3 +41,13 @@ func TestOperatorPagesWithCommandsAreOpenedByATest(t *testing.T) {
 		}
 	}
 }
+
+func TestMarkersForTestsAreInvisibleToReaders(t *testing.T) {
+	t.Parallel()
+	marker := regexp.MustCompile(`(?m)\(needs\s+hardware\)|^#+ .*<!--.*`)
+	for _, name := range pages(t) {
+		for _, found := range marker.FindAllString(read(t, name), -1) {
+			t.Errorf("%s has %q, want an HTML comment outside the heading", name, found)
+		}
+	}
+}

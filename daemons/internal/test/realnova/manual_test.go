@@ -70,7 +70,7 @@ func testInstallPage(c cloud) {
 	p.runThrough("service create")
 	defer c.openstack("service", "delete", name)
 	c.expectText(p.runThrough("internal"), "accelerator", p.values["URL"])
-	c.Write("install.conf", unindent(p.steps[0][2]))
+	c.Write("install.conf", p.steps.TakeConfig())
 	c.expectText(c.mustRun(conductorcmd.Daemon{}.Main, "install.conf", "check-config"), "controller")
 	c.expectText(c.mustRun(apicmd.Main, "install.conf", "check-config"), "controller")
 }

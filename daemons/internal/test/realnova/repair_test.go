@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/test/manual"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
@@ -65,7 +66,7 @@ func (r *repair) runRemedy(command string) string {
 	r.T.Helper()
 	line := r.waitForAdvice("cyborg-manage " + command + " [^`\n]+")
 	r.commands = append(r.commands, line)
-	return r.manage(splitCommand(line)[1:]...)
+	return r.manage(manual.SplitCommand(line)[1:]...)
 }
 
 // expectRepaired checks that the commands so far end all problems, and that they were few enough.

@@ -35,9 +35,9 @@ func testScheduling(c cloud) {
 		c.T.Skip("left to make release-check")
 	}
 	p := c.openPage("scheduling.md", c.cn1)
-	placementOptions := p.takeConfig()
-	serial := p.takeConfig()
-	p.steps = nil // testPacking runs the commands
+	placementOptions := p.steps.TakeConfig()
+	serial := p.steps.TakeConfig()
+	p.steps.SkipRest() // testPacking runs the commands
 	defaults := c.readFile(c.File("placement.conf"))
 	defer c.configurePlacement(defaults)
 	defer c.startSchedulers(1, "")
@@ -187,8 +187,8 @@ func testPacking(c cloud) {
 	hosts[empty].waitForFreeGPUs(setAddresses...)
 
 	p := c.openPage("scheduling.md", c.cn1)
-	p.takeConfig()
-	p.takeConfig()
+	p.steps.TakeConfig()
+	p.steps.TakeConfig()
 	p.values["compute-2"] = c.cn2.name
 	defer c.deleteAggregates()
 	p.runThrough("compute-2")

@@ -74,8 +74,8 @@ func (c cloud) openSetsPage(h *host) *page {
 	script := c.installScrubber(h)
 	p := c.openPage("multi-gpu.md", h)
 	p.agentConfig = h.agentConfig()
-	p.steps[0][2] = strings.ReplaceAll(p.steps[0][2], pageCommand, script)
-	h.setRules = unindent(p.steps[0][2])
+	h.setRules = strings.ReplaceAll(p.steps.TakeConfig(), pageCommand, script)
+	p.addAgentConfig(h.setRules)
 	return p
 }
 
@@ -132,20 +132,19 @@ func testSets(c cloud) {
 	if testing.Short() {
 		c.T.Skip("left to make release-check")
 	}
-	c.openSetsPage(c.cn2).steps = nil // only its rule is needed
+	c.openSetsPage(c.cn2).steps.SkipRest() // only its rule is needed
 	p := c.openSetsPage(c.cn1)
 	defer c.removeSets()
 	c.startAgent(c.cn2)
 	p.runThrough("restart go-cyborg-agent")
 	c.verify()
 	p.values["compute-2"] = c.cn2.name
-	p.expectShownOutput(p.runThrough("device list"), "8086:0bd5") // pci.ids may name the model
+	p.runThrough("device list")
 	explanation := p.runThrough("profile explain")
-	p.expectShownOutput(explanation)
 	testutil.Must(c.T, errorUnless(!strings.Contains(explanation, "Warning"), "%s", explanation))
 
 	c.runCase("PageStartsAServerWithEightCards", func(c cloud) {
-		p.cloud = c
+		p.continueIn(c)
 		p.runThrough("server create")
 		s := c.trackServer(c.column("SELECT uuid FROM $nova.instances WHERE display_name = 'large'")[0], admin, "eight")
 		c.waitForSpawn(s, nil)
@@ -153,10 +152,10 @@ func testSets(c cloud) {
 		c.eventually("the other devices are free", c.compareAll)
 
 		withoutSets := strings.TrimSuffix(c.cn1.agentConfig(), c.cn1.setRules)
-		c.Write("labels.conf", c.readFile(c.File("cyborg.conf"))+withoutSets+p.takeConfig())
+		c.Write("labels.conf", c.readFile(c.File("cyborg.conf"))+withoutSets+p.steps.TakeConfig())
 		c.expectText(c.mustRun(c.cn1.agentMain(), "labels.conf", "explain"), "label pair-a", "label pair-b")
 	})
-	p.steps = nil // the case above may not be selected
+	p.steps.SkipRest() // the case above may not be selected
 	c.runCase("OrderIsTheSameOnBothHostsAndInBothAPIs", testOrderOfMembers)
 	c.runCase("TwoServersShareAHostAndOneIsShelved", testServersWithFourCards)
 	c.runCase("MultiCreateGivesEachServerASet", testMultiCreateWithSets)
