@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -87,8 +89,7 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 		if err != nil {
 			return err
 		}
-		// The evidence for a restoration outranks another guest's uncertain definition.
-		h.Guests = slices.DeleteFunc(h.Guests, func(g reconcile.Guest) bool { return h.Hardware.IsUncertainGuest(g.Instance) })
+		r.dropOverruledDefinitions(h)
 		usage := reconcile.NewUsage(&h.HostFacts)
 		isNew := func(holder reconcile.Holder) bool {
 			return holder.Instance == r.InstanceUUID && !slices.ContainsFunc(r.Current, func(q arq.Request) bool { return q.UUID == holder.ARQ })
@@ -110,6 +111,22 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 		}
 	}
 	return nil
+}
+
+// dropOverruledDefinitions removes from a host's guests what the evidence for a restoration outranks: uncertain definitions,
+// and the addresses of confirmed drives. Drives can change their slots without a boot, which leaves the definitions certain.
+func (r Restoration) dropOverruledDefinitions(h *Host) {
+	h.Guests = slices.DeleteFunc(h.Guests, func(g reconcile.Guest) bool { return h.Hardware.IsUncertainGuest(g.Instance) })
+	var confirmed []hardware.Address
+	for _, d := range h.Devices {
+		if slices.Contains(r.Confirmed, d.UUID) {
+			confirmed = append(confirmed, hardware.ListAddresses(&d)...)
+		}
+	}
+	isConfirmed := func(a pci.Address) bool { return slices.Contains(confirmed, hardware.Address(a)) }
+	for i := range h.Guests {
+		h.Guests[i].Functions = slices.DeleteFunc(h.Guests[i].Functions, isConfirmed)
+	}
 }
 
 // checkNoHeldRelative refuses to clean a PCI function while a guest holds a conflicting function, such as its parent.

@@ -27,7 +27,7 @@ type Restoration struct {
 	Replaced []string
 	// Spares lists the UUIDs of the attach handles in Devices that are new to the instance. They must pass the checks of a bind.
 	Spares []string
-	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree.
+	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree. That outranks another guest's definition.
 	Confirmed []string
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder

@@ -96,6 +96,11 @@ func TestSpareReplacesARetiredDriveAfterAFailedEvacuation(t *testing.T) {
 
 func TestSwappedDrivesReturnToTheirServersAfterALostDatabase(t *testing.T) {
 	t.Parallel()
+	t.Run("with a reboot", func(t *testing.T) { testSwappedDrives(t, true) })
+	t.Run("without a reboot", func(t *testing.T) { testSwappedDrives(t, false) })
+}
+
+func testSwappedDrives(t *testing.T, reboots bool) {
 	runWithLostDatabase(t, func(b bay, lose func(*testcloud.Server)) {
 		moves := map[string]string{failedBay: healthyBay, healthyBay: failedBay}
 		servers := map[string]*testcloud.Server{} // by the address after the swap
@@ -103,9 +108,13 @@ func TestSwappedDrivesReturnToTheirServersAfterALostDatabase(t *testing.T) {
 			servers[to] = b.bootStopped(b.host.Provider(from))
 			b.Must(b.host.Drives.Write(from, []byte(servers[to].ID), 8192))
 		}
-		b.host.Reboot()
-		b.setBootID("second")
-		b.Must(os.WriteFile(filepath.Join(b.host.Dir, "proc/stat"), fmt.Appendf(nil, "btime %d\n", time.Now().Unix()), 0o600))
+		if reboots {
+			b.host.Reboot()
+			b.setBootID("second")
+			b.Must(os.WriteFile(filepath.Join(b.host.Dir, "proc/stat"), fmt.Appendf(nil, "btime %d\n", time.Now().Unix()), 0o600))
+		} else {
+			b.host.StopAgent()
+		}
 		b.Must(b.host.Drives.Move(moves))
 		lose(servers[failedBay])
 		b.wantRestoreError("holds the data of instance", servers[failedBay], "--device", healthyBay)
