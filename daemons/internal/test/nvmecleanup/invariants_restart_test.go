@@ -88,7 +88,8 @@ func (p *simulation) isBeforeReplacement(g *guest, addresses []string) bool {
 		return !slices.Contains(p.disks[g.ID], d) || p.isUsed(d) || slices.ContainsFunc(d.secrets, isForeignData)
 	}
 	hasReplacement := len(p.disks[g.ID]) > len(own)
-	return hasReplacement && !slices.Equal(addresses, own) && !slices.ContainsFunc(addresses, isAnothers)
+	hasOtherDrives := len(addresses) == len(own) && !slices.Equal(addresses, own)
+	return hasReplacement && hasOtherDrives && !slices.ContainsFunc(addresses, isAnothers)
 }
 
 func (p *simulation) listMismatches() []hardware.Mismatch {
