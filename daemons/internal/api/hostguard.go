@@ -12,8 +12,8 @@ import (
 // HostGuard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination
 // of a move. It also checks that their addresses still have their devices.
 type HostGuard interface {
-	// Check returns an error only if the decision is [arq.AttachUnverified] or [arq.AttachWrongDevice]. The error
-	// explains the decision. If concealed is not empty, the ARQs may be listed despite a refusal, without the addresses
+	// Check returns an error that explains [arq.AttachUnverified] or [arq.AttachWrongDevice]. With [arq.AttachAllowed], an error
+	// names a skipped check. If concealed is not empty, the ARQs may be listed despite a refusal, without the addresses
 	// of those that have these UUIDs.
 	Check(ctx context.Context, instance string, requests []arq.Request) (decision arq.AttachDecision, concealed []string, err error)
 }
@@ -52,6 +52,9 @@ func (c *call) explainDecision(instance string, decision arq.AttachDecision, err
 	remedy := "cyborg-manage arq restore " + instance
 	switch decision {
 	case arq.AttachAllowed:
+		if err != nil {
+			c.Log.WarnContext(ctx, "start check incomplete; ARQs listed anyway", "instance", instance, "error", err)
+		}
 		return nil
 	case arq.AttachWrongHost:
 		// Nova logs only the status of the response.

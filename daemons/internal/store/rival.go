@@ -17,6 +17,7 @@ import (
 type Rival struct {
 	Instance string
 	Device   string // UUID
+	Provider string // set if the evidence is an allocation
 	Witness  string // the source of the evidence, for messages
 }
 

@@ -26,14 +26,14 @@ type GuardStore interface {
 // Guard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination of
 // a move. It also checks that their addresses still have their devices, and that those have not gone to another instance.
 // It caches nothing, because an evacuation can fail at any moment. Checking a healthy instance takes one request to Nova,
-// and one to Placement if it has cards and is not being built. Without Placement, only the addresses are checked.
+// and one to Placement if it has cards and its ARQs are not new. Without Placement, only the addresses are checked.
 type Guard struct {
 	Store GuardStore
 	Cloud Cloud
 }
 
 // Check decides whether the ARQs of an instance may be attached. If the decision is [arq.AttachUnverified] or
-// [arq.AttachWrongDevice], the error gives the cause.
+// [arq.AttachWrongDevice], the error gives the cause. With [arq.AttachAllowed], an error names a check that was skipped.
 //
 // concealed is set only with a refusal, while Nova shelves the server. The ARQs may then be listed without the addresses of
 // those that it names.

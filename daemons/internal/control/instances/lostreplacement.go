@@ -16,7 +16,7 @@ import (
 // is so if the server uses a device that the database has never given it.
 func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 	host := r.site.Host
-	rival, err := r.Cloud.findRival(ctx, r.Store, filterBound(r.plan.Current))
+	rival, err := r.findRival(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -34,39 +34,76 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 	isConfirmed := slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
 		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
 		isNamedInstead := rival != nil && hasNamedDeployable(&d, slices.Concat(r.Devices, r.Spares)) // the rival is the second witness
-		return !wasBound && (isNamedInstead || r.isUseConfirmed(host, &d))
+		hasGainedUnits := slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
+			return r.record.hasProvider(p.Provider()) && r.record.hasUnrecordedUnits(p.Provider())
+		})
+		isNew := !wasBound || hasGainedUnits
+		return isNew && (isNamedInstead || r.isUseConfirmed(host, &d))
 	})
 	if isConfirmed {
 		return true, nil
 	}
 	if rival != nil {
-		return false, refuse("%s; name all the devices that it has now with --device; %s; if its ARQs are right, restore or hard-reboot that instance first",
-			rival, r.adviseSpare())
+		return false, r.explainRival(rival)
 	}
 	return false, r.checkUnrecordedAllocations(host)
+}
+
+func (r *restoration) explainRival(rival *store.Rival) error {
+	advice := "restore or hard-reboot that instance first"
+	if rival.Provider != "" {
+		advice = "the allocation is outdated, so run " + formatUnsetCommand(rival.Provider, rival.Instance)
+	}
+	return refuse("%s; name all the devices that it has now with --device; %s; if its ARQs are right, %s", rival, r.adviseSpare(), advice)
+}
+
+func formatUnsetCommand(provider, instance string) string {
+	return "openstack --os-placement-api-version 1.28 resource provider allocation unset --provider " + provider + " " + instance
+}
+
+// mayUseUnrecorded reports whether Placement gives the server a working deployable that its record lacks, and the host does not
+// contradict that.
+func (r *restoration) mayUseUnrecorded(d *reconcile.Device, p *reconcile.Deployable) bool {
+	if !r.record.hasUnrecordedUnits(p.Provider()) || r.site.isDead(d) {
+		return false
+	}
+	instance := strings.ToLower(r.server.ID)
+	readings := slices.Concat(r.view.Guests[instance], slices.Concat(r.view.Uncertain[instance]...))
+	lacksDefinition := r.isViewPartial || len(readings) == 0
+	return lacksDefinition || hasNamedHandle(p, readings) || r.view.Owners[d.UUID] == instance
+}
+
+// checkOmittedCards refuses a rebuilt plan that lacks a card which the server may use. Only the allocation may keep that card
+// from other servers, whereas the agent withholds a drive that has an owner.
+func (r *restoration) checkOmittedCards() error {
+	for _, d := range r.site.Devices {
+		for _, p := range d.Deployables {
+			isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.ProviderUUID == p.Provider() })
+			if d.Type != arq.DeviceTypeNVMe && !isPlanned && r.mayUseUnrecorded(&d, &p) {
+				return refuse("Placement gives it %s, which has not died; name that device with --device, or if the guest does not have it, run %s",
+					p.Name, formatUnsetCommand(p.Provider(), r.server.ID))
+			}
+		}
+	}
+	return nil
 }
 
 // checkUnrecordedAllocations refuses to take an allocation from a device that the server may use. That would undo a
 // replacement, and offer the device to other servers.
 func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
-	instance := strings.ToLower(r.server.ID)
-	readings := slices.Concat(r.view.Guests[instance], slices.Concat(r.view.Uncertain[instance]...))
 	omitsRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool {
 		return !slices.ContainsFunc(listHandles(host.Devices), func(h *reconcile.Handle) bool {
 			return h.UUID == a.HandleUUID && slices.ContainsFunc(r.Devices, namesHandle(*h))
 		})
 	})
-	lacksDefinition := r.isViewPartial || len(readings) == 0
 	isRecordConfirmed := len(r.Devices) > 0 && !omitsRecorded
 	for _, d := range host.Devices {
-		if r.site.isDead(&d) || hasNamedDeployable(&d, r.Spares) {
+		if hasNamedDeployable(&d, r.Spares) {
 			continue
 		}
 		for _, p := range d.Deployables {
-			isUnrecorded := r.record.units[p.Provider()] > 0 && !r.record.hasProvider(p.Provider())
-			mayBeUsed := lacksDefinition || hasNamedHandle(&p, readings) || r.view.Owners[d.UUID] == instance
 			isOverruled := isRecordConfirmed && !hasNamedHandle(&p, r.Devices)
-			if isUnrecorded && mayBeUsed && !isOverruled {
+			if r.mayUseUnrecorded(&d, &p) && !isOverruled {
 				return refuse("Placement gives it %s, which its record lacks; start its agent, end any problem address_changed, "+
 					"and name all its devices with --device", p.Name)
 			}
@@ -78,7 +115,7 @@ func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.
 func (r *restoration) isRecordQuestioned(host *store.Host) bool {
 	for provider := range r.record.units {
-		if !r.record.hasProvider(provider) {
+		if r.record.hasUnrecordedUnits(provider) {
 			return true
 		}
 	}
@@ -127,12 +164,14 @@ func (r *restoration) readView(ctx context.Context) {
 func (r *restoration) rebuildReplaced(ctx context.Context) error {
 	r.record.isOutdated = true
 	// The allocation of a recorded device may be as old as the record.
-	maps.DeleteFunc(r.record.units, func(provider string, _ int) bool { return r.record.hasProvider(provider) })
+	units := maps.Clone(r.record.units)
+	maps.DeleteFunc(units, func(provider string, _ int) bool { return !r.record.hasUnrecordedUnits(provider) })
+	r.record.units = units
 	if err := r.rebuild(ctx); err != nil {
 		return err
 	}
 	r.markReplaced()
-	return nil
+	return r.checkOmittedCards()
 }
 
 // markReplaced protects the data on the recorded drives that the plan lacks.

@@ -62,6 +62,11 @@ func (r *restoration) rebuild(ctx context.Context) error {
 	if err := r.checkNamedDevices(ctx, &c); err != nil {
 		return err
 	}
+	if len(r.spares) > 0 {
+		if err := r.checkOmittedCards(); err != nil {
+			return err
+		}
+	}
 	return r.findStaleHolders(ctx, facts)
 }
 
@@ -133,7 +138,8 @@ func (r *restoration) findStaleHolders(ctx context.Context, facts *reconcile.Hos
 		return nil
 	}
 	for _, h := range handles {
-		if !slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID }) {
+		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
+		if !isPlanned || slices.Contains(r.plan.Spares, h.UUID) { // nothing shows that the holder of a spare has left it
 			continue
 		}
 		r.planned = append(r.planned, *h)
@@ -172,7 +178,8 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 			r.warnOfOverruled(instance)
 			return nil
 		}
-		return refuse("server %s on the same host has one of its devices, or a conflicting one", instance)
+		return refuse("server %s on the same host has one of its devices, or a conflicting one; "+
+			"if a device of that server was replaced since the backup, restore that server first, with --device", instance)
 	case decision == arq.ReleaseIfConfirmed:
 		if allocations, err := r.Cloud.Placement.Allocations(ctx, instance); err != nil || allocations.IsEmpty() {
 			return err

@@ -48,6 +48,19 @@ func (r record) hasProvider(id string) bool {
 	return slices.ContainsFunc(r.devices, func(a store.BindRecord) bool { return a.ProviderUUID == id })
 }
 
+// hasUnrecordedUnits reports whether the allocation has units of a provider that a replacement may have added. For a recorded
+// provider, another one must have lost its units.
+func (r record) hasUnrecordedUnits(provider string) bool {
+	recorded := 0
+	for _, a := range r.devices {
+		if a.ProviderUUID == provider {
+			recorded++
+		}
+	}
+	lacksAllocation := slices.ContainsFunc(r.devices, func(a store.BindRecord) bool { return r.units[a.ProviderUUID] == 0 })
+	return r.units[provider] > recorded && (recorded == 0 || lacksAllocation)
+}
+
 // readRecord reads a server's record and checks it against Nova and Placement.
 func (r Restorer) readRecord(ctx context.Context, server nova.Server, tree reconcile.Tree) (rec record, err error) {
 	history, err := r.Store.BindHistory(ctx, server.ID)

@@ -453,9 +453,15 @@ func TestOutdatedAllocationIsRepairedFromARQs(t *testing.T) {
 		g := r.boot(r.hosts[0], testcloud.GPU)
 		backup := r.BackupPlacement()
 		r.move(g, r.hosts[0], testcloud.VirtualFunction1)
-		r.undefine(g)
 		r.rollBack(backup)
 		r.run(0, "repair the allocation", "arq", "restore", "--all")
+		r.wantRecovered()
+
+		// Without a definition, a database from before a replacement looks the same.
+		r.undefine(g)
+		r.rollBack(backup)
+		r.run(1, "name all its devices with --device", "arq", "restore", "--all")
+		r.run(0, "repair the allocation", "arq", "restore", g.ID, "--device", testcloud.VirtualFunction1)
 		r.wantRecovered()
 	})
 }

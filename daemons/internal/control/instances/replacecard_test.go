@@ -163,15 +163,22 @@ func TestReplaceRefusesASpareThatDoesNotSuit(t *testing.T) {
 	}
 }
 
-func TestReplaceMovesAMediatedDevice(t *testing.T) {
-	const old, spare = testcloud.MdevParent, "0000:2c:00.0"
+const secondMdevParent = "0000:2c:00.0"
+
+func describeTwoMdevParents() testcloud.Hardware {
+	const old, spare = testcloud.MdevParent, secondMdevParent
 	hardware := testcloud.StandardHardware()
 	hardware.Devices += "\n" + spare + "  10de  1eb8  0302  nvidia  0  iommu=20 slot=20"
 	hardware.Config = strings.Replace(hardware.Config, old, old+","+spare, 1)
 	for path, node := range maps.Clone(hardware.Files) {
 		hardware.Files[strings.Replace(path, old, spare, 1)] = node
 	}
-	runBay(t, hardware, func(b bay) {
+	return hardware
+}
+
+func TestReplaceMovesAMediatedDevice(t *testing.T) {
+	const old, spare = testcloud.MdevParent, secondMdevParent
+	runBay(t, describeTwoMdevParents(), func(b bay) {
 		first := b.bootStopped(b.host.Provider(old))
 		second := b.bootStopped(b.host.Provider(old))
 		b.host.PullCard(old)

@@ -22,7 +22,8 @@ type Restorer struct {
 	Store    *store.Store
 	Cloud    Cloud
 	Capacity *capacity.Writer
-	// AskHost is called only for a server whose record is missing, outdated or in question. It may return a partial view with an error.
+	// AskHost is called only for a server that has mediated devices, or whose record is missing, outdated or in question.
+	// It may return a partial view with an error.
 	AskHost func(ctx context.Context, host string) (HostView, error)
 }
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -50,7 +52,7 @@ func (r *restoration) resolveSpares(ctx context.Context) error {
 	for i := range r.site.Devices {
 		d := &r.site.Devices[i]
 		for k := range d.Deployables {
-			if err := r.addSpare(d, &d.Deployables[k]); err != nil {
+			if err := r.addSpare(ctx, d, &d.Deployables[k]); err != nil {
 				return err
 			}
 		}
@@ -58,8 +60,8 @@ func (r *restoration) resolveSpares(ctx context.Context) error {
 	return nil
 }
 
-func (r *restoration) addSpare(d *reconcile.Device, p *reconcile.Deployable) error {
-	isRepetition := usesProvider(filterBound(r.plan.Current), p.Provider())
+func (r *restoration) addSpare(ctx context.Context, d *reconcile.Device, p *reconcile.Deployable) error {
+	isRepetition := countRequests(filterBound(r.plan.Current), p.Provider()) > 0
 	switch {
 	case !hasNamedHandle(p, r.Spares), isRepetition:
 		return nil
@@ -67,6 +69,9 @@ func (r *restoration) addSpare(d *reconcile.Device, p *reconcile.Deployable) err
 		return refuse("spare %s has failed or is disabled; see cyborg-manage host show %s", p.Name, r.Host)
 	case IsPort(p):
 		return refuse("%s cannot be a spare, because the server's Neutron port would keep the old PCI address", p.Name)
+	}
+	if err := r.checkSpareIsUnused(ctx, p); err != nil {
+		return err
 	}
 	s := &share{device: d, deployable: p}
 	for _, h := range p.Handles {
@@ -77,6 +82,38 @@ func (r *restoration) addSpare(d *reconcile.Device, p *reconcile.Deployable) err
 	}
 	r.spares = append(r.spares, s)
 	return nil
+}
+
+// checkSpareIsUnused refuses a deployable that another server uses without an ARQ, because a bind may take any of its free handles.
+func (r *restoration) checkSpareIsUnused(ctx context.Context, p *reconcile.Deployable) error {
+	user, err := r.Cloud.findUnboundConsumer(ctx, r.Store, p.Provider(), r.server.ID)
+	if err != nil {
+		return err
+	}
+	if user == "" {
+		user = r.findUnboundMdevUser(ctx, p)
+	}
+	if user != "" {
+		return refuse("%s cannot be a spare, because instance %s uses it without an ARQ; choose another, or restore that server first", p.Name, user)
+	}
+	return nil
+}
+
+// findUnboundMdevUser returns another instance that is defined with a free mediated device, or "". The store knows only the PCI
+// functions of a definition.
+func (r *restoration) findUnboundMdevUser(ctx context.Context, p *reconcile.Deployable) string {
+	for _, h := range p.Handles {
+		if use, _ := arq.UseOf(h.Type, h.Info, ""); !use.Mediated || h.Held() {
+			continue
+		}
+		r.readView(ctx)
+		for _, user := range r.view.ListUsers(h) {
+			if !strings.EqualFold(user, r.server.ID) {
+				return user
+			}
+		}
+	}
+	return ""
 }
 
 // addSparesToClues puts the spares in place of the evidence about dead devices. Unless the operator names the other devices,

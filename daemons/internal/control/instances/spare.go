@@ -49,21 +49,12 @@ func (x *exchange) findSpare(ctx context.Context) (_ *spare, obstacles []string,
 // rank prefers the choice of an interrupted command, and then the hardware in the failed device's place.
 func (x *exchange) rank(c *reconcile.Capacity) int {
 	switch {
-	case x.record.allocation.Has(c.Provider) && x.countOwnRequests(c.Provider) == 0:
+	case x.record.allocation.Has(c.Provider) && countRequests(x.bound, c.Provider) == 0:
 		return 0
 	case x.isSuccessor(c.Device):
 		return 1
 	}
 	return 2
-}
-
-func (x *exchange) countOwnRequests(provider string) (n int) {
-	for _, q := range x.bound {
-		if q.DeviceRPUUID == provider {
-			n++
-		}
-	}
-	return n
 }
 
 func (x *exchange) isSuccessor(d *reconcile.Device) bool {
@@ -115,7 +106,7 @@ func (x *exchange) readProvider(ctx context.Context, facts *reconcile.HostFacts,
 	}
 	units := capacity.SumAllocations(consumers)
 	own := strings.ToLower(x.server.ID)
-	if units[own] = min(units[own], x.countOwnRequests(c.Provider)); units[own] == 0 {
+	if units[own] = min(units[own], countRequests(x.bound, c.Provider)); units[own] == 0 {
 		delete(units, own)
 	}
 	facts.Allocations[c.Provider] = units

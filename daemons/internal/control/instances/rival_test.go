@@ -1,0 +1,62 @@
+package instances_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+)
+
+func TestListingOfNewARQsSendsNoPlacementRequest(t *testing.T) {
+	runGPUs(t, []string{"1b slot=1"}, func(b bay) {
+		s := b.Boot(b.at("1b"))
+		countRequests := func() int {
+			b.Pass(0)
+			before := b.PlacementAPI.Requests()
+			b.wantStart(s, onBus("1b"))
+			return b.PlacementAPI.Requests() - before
+		}
+		if n := countRequests(); n != 0 {
+			b.Errorf("a listing after the bind sends %d requests, want 0", n)
+		}
+		b.Pass(2 * time.Minute)
+		if n := countRequests(); n != 1 {
+			b.Errorf("a later start sends %d requests, want 1", n)
+		}
+	})
+}
+
+func TestStartWithoutPlacementIsLogged(t *testing.T) {
+	runGPUs(t, []string{"1b slot=1"}, func(b bay) {
+		s := b.bootStopped(b.at("1b"))
+		for i, fault := range []int{testcloud.Hang, testcloud.Refuse} {
+			b.PlacementAPI.SetFault(testcloud.OnPath(s.ID, fault))
+			b.wantStart(s, onBus("1b"))
+			b.PlacementAPI.SetFault(nil)
+			b.wantStart(s, onBus("1b"))
+			if n := strings.Count(b.Log.String(), "start check incomplete"); n != i+1 {
+				b.Errorf("the log has %d warnings, want %d", n, i+1)
+			}
+		}
+	})
+}
+
+func TestRivalFromAnOlderPlacementCanBeRemoved(t *testing.T) {
+	runCards(t, "", listGPUs("1b slot=1", "1c slot=2"), func(b bay) {
+		s := b.bootStopped(b.at("1b"))
+		b.completeRecords(s)
+		deleted := b.bootStopped(b.at("1c"))
+		restorePlacement := b.BackupPlacement()
+		deleted.Delete()
+		b.Pass(2 * time.Minute)
+		b.replaceWorkingDevice(onBus("1b"), onBus("1c"))
+		b.wantRestart(s, onBus("1c"))
+		restorePlacement()
+
+		b.wantRestoreError("allocation unset --provider "+b.at("1c").UUID+" "+deleted.ID, s)
+		b.Must(deleted.Allocate())
+		b.mustManage("arq", "restore", s.ID)
+		b.wantRestart(s, onBus("1c"))
+	})
+}
