@@ -55,12 +55,17 @@ func (s *Store) OrderNewRequests(ctx context.Context, uuids []string) error {
 
 // exchangeRowIDs redistributes the row IDs of ARQs so that they ascend in the given order. It skips the ARQs that do not meet
 // an SQL condition, which must exclude those with a lease, because a lease refers to its ARQ by row ID.
+//
+// A row ID therefore identifies an ARQ only while the ARQ is locked or has a lease.
 func (t *tx) exchangeRowIDs(ctx context.Context, uuids []string, condition string) error {
-	if err := lockRowsIn(ctx, t, "extended_accelerator_requests", "uuid", uuids); err != nil {
+	// Only these rows may move. The statement can miss one that a concurrent exchange moves; see [tx.lockRequestRow].
+	var locked []int64
+	list, args := buildInList(uuids)
+	if err := t.lockAll(ctx, &locked, "id", "extended_accelerator_requests", "uuid IN "+list+" ORDER BY id", args...); err != nil {
 		return err
 	}
 	var rows []requestRow
-	if err := selectAllIn(ctx, t, &rows, "SELECT id, uuid FROM extended_accelerator_requests WHERE uuid IN ? AND "+condition, uuids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, "SELECT id, uuid FROM extended_accelerator_requests WHERE id IN ? AND "+condition, locked); err != nil {
 		return err
 	}
 	var ids []int64

@@ -11,7 +11,8 @@ import (
 )
 
 // Page selects the first Size rows whose id is greater than After. No connection is held between pages, so the pages
-// of a list are not one snapshot. A row that exists throughout is returned exactly once.
+// of a list are not one snapshot. A row that exists throughout is returned exactly once, unless it is an ARQ
+// that exchanges its id with one on another page; see [tx.exchangeRowIDs].
 type Page struct {
 	After int64
 	Size  int

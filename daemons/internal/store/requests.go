@@ -139,16 +139,25 @@ func (t *tx) readRequest(ctx context.Context, id string) (arq.Request, error) {
 	return rs[0], nil
 }
 
+// lockRequestRow locks and reads an ARQ's row, without the joined columns.
+func (t *tx) lockRequestRow(ctx context.Context, id string) (row requestRow, err error) {
+	// InnoDB misses a row that gets a lower ID while the statement waits for its lock, because the row's new index entry
+	// lies behind the cursor; see [tx.exchangeRowIDs]. A second statement finds it.
+	for range 2 {
+		found, err := t.lockOne(ctx, &row, requestColumns, "extended_accelerator_requests e", "e.uuid = ?", id)
+		if err != nil || found {
+			return row, err
+		}
+	}
+	return row, notFound("ExtArq", "uuid", id)
+}
+
 // lockRequest locks an ARQ's row and reads the ARQ without its handle. The locking statement reads the row, so later
 // reads are at least as recent.
 func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
-	var row requestRow
-	found, err := t.lockOne(ctx, &row, requestColumns, "extended_accelerator_requests e", "e.uuid = ?", id)
+	row, err := t.lockRequestRow(ctx, id)
 	if err != nil {
 		return arq.Request{}, err
-	}
-	if !found {
-		return arq.Request{}, notFound("ExtArq", "uuid", id)
 	}
 	var p profileRow
 	if _, err := t.selectOne(ctx, &p, selectProfiles+" WHERE id = ?", row.ProfileID); err != nil {
@@ -160,8 +169,10 @@ func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 
 // lockRequestWithHandle locks an ARQ's row and reads the ARQ with the handle it owns.
 func (t *tx) lockRequestWithHandle(ctx context.Context, id string) (arq.Request, error) {
-	if err := t.lockRows(ctx, "extended_accelerator_requests", "uuid = ?", id); err != nil {
-		return arq.Request{}, err
+	if !t.s.d.oneWriter {
+		if _, err := t.lockRequestRow(ctx, id); err != nil {
+			return arq.Request{}, err
+		}
 	}
 	return t.readRequest(ctx, id)
 }
