@@ -22,7 +22,7 @@ func (m *Manager) Endpoint() (*rpc.Endpoint, error) {
 	cyborgrpc.ARQCreate.Handle(ep, withExceptions(m.arqCreate))
 	cyborgrpc.ARQDeleteByUUID.Handle(ep, withoutResult(m.arqDeleteByUUID))
 	cyborgrpc.ARQDeleteByInstanceUUID.Handle(ep, withoutResult(m.arqDeleteByInstance))
-	cyborgrpc.ARQApplyPatch.Handle(ep, withoutResult(m.orderAndApplyPatch))
+	cyborgrpc.ARQApplyPatch.Handle(ep, withoutResult(m.arqApplyPatch))
 	m.serveObjects(ep, objects)
 	return ep, nil
 }

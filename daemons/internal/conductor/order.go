@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // newBind is a patch that binds an ARQ for the first time.
@@ -18,52 +17,35 @@ type newBind struct {
 	instance, provider string
 }
 
-// orderAndApplyPatch is [Manager.arqApplyPatch], except that a new guest gets equal devices in the order of their PCI
-// addresses. Placement assigns providers to the equal groups of a device profile in no fixed order.
-func (m *Manager) orderAndApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
-	if len(a.Patches) < 2 {
-		return m.arqApplyPatch(ctx, a)
-	}
-	binds, err := m.readNewBinds(ctx, a)
-	if err != nil {
-		return err
-	}
-	for _, equal := range groupEqualBinds(binds) {
+// orderPatches sorts the patches of a call and their stored ARQs, so that a new guest gets equal devices in the order of their
+// PCI addresses. Placement assigns providers to the equal groups of a device profile in no fixed order.
+// requests holds the ARQ of each patch.
+func (m *Manager) orderPatches(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs, requests []arq.Request) (cyborgrpc.ARQPatches, error) {
+	patches := slices.Clone(a.Patches)
+	for _, equal := range groupEqualBinds(listNewBinds(a, requests)) {
 		ordered, err := m.orderByAddress(ctx, equal)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for i, b := range ordered {
-			a.Patches[equal[i].position] = b.patch
+			patches[equal[i].position] = b.patch
 		}
 	}
-	return m.arqApplyPatch(ctx, a)
+	return patches, nil
 }
 
-// readNewBinds returns the patches of a call if they are all new binds, as Nova's are, and nil otherwise.
-func (m *Manager) readNewBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) (binds []newBind, err error) {
-	filter := store.RequestFilter{Project: visibleProject(ctx)}
-	for _, patch := range a.Patches {
-		if !patch.Binds() {
-			return nil, nil
-		}
-		filter.UUIDs = append(filter.UUIDs, patch.UUID)
-	}
-	requests, err := m.cfg.Store.Requests(ctx, filter)
-	if err != nil {
-		return nil, err
-	}
-	for position, patch := range a.Patches {
-		i := slices.IndexFunc(requests, func(q arq.Request) bool { return q.UUID == patch.UUID })
-		if i < 0 || requests[i].State != arq.Initial {
-			return nil, nil
+// listNewBinds returns the patches of a call if they are all new binds, as Nova's are, and nil otherwise.
+func listNewBinds(a cyborgrpc.ARQApplyPatchArgs, requests []arq.Request) (binds []newBind) {
+	for i, patch := range a.Patches {
+		if !patch.Binds() || requests[i].State != arq.Initial {
+			return nil
 		}
 		fields := a.ValidFields[patch.UUID]
 		binds = append(binds, newBind{
-			patch: patch, position: position, request: requests[i], instance: deref(fields.InstanceUUID), provider: deref(fields.DeviceRPUUID),
+			patch: patch, position: i, request: requests[i], instance: deref(fields.InstanceUUID), provider: deref(fields.DeviceRPUUID),
 		})
 	}
-	return binds, nil
+	return binds
 }
 
 // groupEqualBinds collects the binds that request the same kind of device for the same instance.

@@ -92,24 +92,20 @@ func visibleProject(ctx context.Context) *string {
 	return &caller.ProjectID
 }
 
-// arqApplyPatch applies binds and unbinds in order. Programming runs after the reply. When programming ends, Nova is
-// notified of all binds in the patch.
+// arqApplyPatch applies binds and unbinds in the order of [Manager.orderPatches]. Programming runs after the reply. When
+// programming ends, Nova is notified of all binds in the patch.
 //
 // The first error stops the remaining patches. As in Cyborg 17, the earlier binds then continue, but Nova is not
 // notified.
 func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
-	if err := m.checkPatchedExist(ctx, a.Patches); err != nil {
-		m.reportRefusedCall(ctx, a, err)
-		return err
-	}
-	binds, err := m.resolveBinds(ctx, a)
+	patches, binds, err := m.preparePatches(ctx, a)
 	if err != nil {
 		m.reportRefusedCall(ctx, a, err)
 		return err
 	}
 	var bound []arq.Request
 	needsProgramming := false
-	for _, patch := range a.Patches {
+	for _, patch := range patches {
 		r, err := m.applyPatch(ctx, patch, binds[patch.UUID])
 		switch {
 		case err != nil:
@@ -146,18 +142,49 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 	return err
 }
 
-// checkPatchedExist checks that the caller can see every ARQ in a call with several patches. If the check fails, no
-// patch is applied.
-func (m *Manager) checkPatchedExist(ctx context.Context, patches cyborgrpc.ARQPatches) error {
-	if len(patches) == 1 {
-		return nil
+// preparePatches checks a whole call. It returns the patches in the order in which to apply them, and the binds by ARQ UUID.
+func (m *Manager) preparePatches(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) (cyborgrpc.ARQPatches, map[string]arq.Bind, error) {
+	if len(a.Patches) < 2 {
+		binds, err := m.resolveBinds(ctx, a)
+		return a.Patches, binds, err
 	}
+	requests, err := m.readPatchedRequests(ctx, a.Patches)
+	if err != nil {
+		return nil, nil, err
+	}
+	binds, err := m.resolveBinds(ctx, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	patches, err := m.orderPatches(ctx, a, requests)
+	return patches, binds, err
+}
+
+// readPatchedRequests returns the ARQ of each patch. It fails unless the caller can see all of them.
+func (m *Manager) readPatchedRequests(ctx context.Context, patches cyborgrpc.ARQPatches) ([]arq.Request, error) {
+	filter := store.RequestFilter{Project: visibleProject(ctx)}
 	for _, patch := range patches {
-		if _, err := m.readRequest(ctx, patch.UUID); err != nil {
-			return err
-		}
+		filter.UUIDs = append(filter.UUIDs, patch.UUID)
 	}
-	return nil
+	found, err := m.cfg.Store.Requests(ctx, filter)
+	if err != nil {
+		return nil, err
+	}
+	byUUID := map[string]arq.Request{}
+	for _, q := range found {
+		byUUID[q.UUID] = q
+	}
+	var requests []arq.Request
+	for _, id := range filter.UUIDs {
+		q, isFound := byUUID[id]
+		if !isFound { // MySQL also finds a UUID that differs in case
+			if q, err = m.readRequest(ctx, id); err != nil {
+				return nil, err
+			}
+		}
+		requests = append(requests, q)
+	}
+	return requests, nil
 }
 
 func (m *Manager) applyPatch(ctx context.Context, p cyborgrpc.ARQPatch, b arq.Bind) (arq.Request, error) {
