@@ -76,8 +76,8 @@ func (m *Manager) reclaimHandle(ctx context.Context, b arq.Bind) bool {
 		m.teardown.NotifyHosts(ctx, released...)
 		return true
 	}
-	operations, _ := m.cfg.Store.Steps(ctx) // the final attempt reports a failure of the database
-	isRemoving := slices.ContainsFunc(operations, func(s store.Step) bool { return s.Kind == arq.StepRemove && s.Running && s.Host == b.Hostname })
+	operations, _ := m.cfg.Store.HostSteps(ctx, b.Hostname) // the final attempt reports a failure of the database
+	isRemoving := slices.ContainsFunc(operations, func(s store.Step) bool { return s.Kind == arq.StepRemove && s.Running })
 	return isRemoving && backoff.Sleep(ctx, reclaimTimeout/20) == nil
 }
 

@@ -43,6 +43,8 @@ type Requests interface {
 // Steps is the part of the store that manages the leases of host operations on attach handles. A lease is identified by
 // [store.Attempt].
 type Steps interface {
+	// HostSteps lists the operations on a host that have a lease.
+	HostSteps(ctx context.Context, host string) ([]store.Step, error)
 	// AskHost records that the host is about to be called. After an error, the host must not be called.
 	AskHost(ctx context.Context, attempt string) error
 	// StartProgramming is like AskHost, but also marks the loaded image as unknown. It returns a

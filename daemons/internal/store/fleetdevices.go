@@ -105,7 +105,7 @@ func (t *tx) joinTables(ctx context.Context, f *Fleet, q FleetQuery) error {
 		" LEFT JOIN deployables p ON p.device_id = d.id LEFT JOIN attach_handles h ON h.deployable_id = p.id"+
 		" LEFT JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE "+q.column+" = ?", q.value)
 	if err == nil && slices.ContainsFunc(rows, func(r *unitRow) bool { return r.isLeased }) {
-		err = t.readLeases(ctx, f)
+		err = t.readLeases(ctx, f, t.s.d.selectLeasesWhere(q.column+" = ?"), q.value)
 	}
 	slices.SortFunc(rows, func(a, b *unitRow) int { // cheaper than sorting wide rows in the database
 		return cmp.Or(cmp.Compare(a.device.ID, b.device.ID), cmp.Compare(a.deployable.ID, b.deployable.ID),
@@ -134,9 +134,9 @@ func (t *tx) joinTables(ctx context.Context, f *Fleet, q FleetQuery) error {
 
 func last[T any](list []T) *T { return &list[len(list)-1] }
 
-func (t *tx) readLeases(ctx context.Context, f *Fleet) error {
+func (t *tx) readLeases(ctx context.Context, f *Fleet, query string, args ...any) error {
 	var leases []leaseRow
-	err := t.selectAll(ctx, &leases, t.s.d.selectLeases())
+	err := t.selectAll(ctx, &leases, query, args...)
 	f.Leases = make(map[int64]Step, len(leases))
 	for _, lease := range leases {
 		f.Leases[value(lease.HandleID)] = lease.step()

@@ -10,7 +10,7 @@ import (
 func (t *tx) scanTables(ctx context.Context, f *Fleet, q FleetQuery) error {
 	r, parent := unitRow{isLeased: true}, int64(0)
 	devices, deployables, handles, holders := r.selectColumns(q)
-	err := t.readLeases(ctx, f)
+	err := t.readLeases(ctx, f, t.s.d.selectLeases())
 	scan := func(s selection, from string, visit func()) {
 		if err == nil {
 			err = t.scanRows(ctx, s.columns, visit, "SELECT "+s.list+" FROM "+from)

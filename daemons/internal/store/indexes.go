@@ -23,6 +23,7 @@ func listOwnIndexes(d dialect) []ownIndex {
 		{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", d.indexPrefix("rp_uuid", 32)},
 		{"go_cyborg_deployables_name", "deployables", "name", d.indexPrefix("name", 128)},
 		{"go_cyborg_devices_type", "devices", "type", "`type`, " + board},
+		{"go_cyborg_quota_usages_reserved", "quota_usages", "reserved", "reserved"},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid", "deployables.name", "devices.type"}
+var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid", "deployables.name", "devices.type", "quota_usages.reserved"}
 
 // dropIndexes reduces the schema to that of Python Cyborg.
 func dropIndexes(t testing.TB, s *store.Store) {

@@ -152,12 +152,15 @@ type leaseRow struct {
 	Request  *string    `db:"request"`
 }
 
-func (d dialect) selectLeases() string {
+func (d dialect) selectLeases() string { return d.selectLeasesWhere("TRUE") }
+
+// selectLeasesWhere takes an SQL condition on the handle h, its deployable p or its device d.
+func (d dialect) selectLeasesWhere(condition string) string {
 	return "SELECT u.user_id, u.project_id, u.resource, u.in_use, " + d.expiredColumn() + "," +
 		" u.created_at, u.updated_at, h.id AS h_id, h.attach_type AS h_type, h.attach_info AS h_info, d.hostname, d.uuid AS d_uuid," +
 		" (SELECT MIN(e.uuid) FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AS request" +
 		" FROM quota_usages u LEFT JOIN attach_handles h ON h.id = u.reserved LEFT JOIN deployables p ON p.id = h.deployable_id" +
-		" LEFT JOIN devices d ON d.id = p.device_id WHERE " + isLease + " ORDER BY u.id"
+		" LEFT JOIN devices d ON d.id = p.device_id WHERE " + isLease + " AND " + condition + " ORDER BY u.id"
 }
 
 func (t *tx) lockHandleLease(ctx context.Context, handle string) (row leaseRow, found bool, err error) {

@@ -29,7 +29,16 @@ type Step struct {
 
 // Steps lists all host operations that have a lease, oldest first.
 func (s *Store) Steps(ctx context.Context) ([]Step, error) {
-	rows, err := queryList[leaseRow](ctx, s, "Steps", s.d.selectLeases())
+	return s.readSteps(ctx, "Steps", s.d.selectLeases())
+}
+
+// HostSteps is like [Store.Steps] for one host.
+func (s *Store) HostSteps(ctx context.Context, host string) ([]Step, error) {
+	return s.readSteps(ctx, "HostSteps", s.d.selectLeasesWhere("d.hostname = ?"), host)
+}
+
+func (s *Store) readSteps(ctx context.Context, op, query string, args ...any) ([]Step, error) {
+	rows, err := queryList[leaseRow](ctx, s, op, query, args...)
 	steps := make([]Step, len(rows))
 	for i, r := range rows {
 		steps[i] = r.step()

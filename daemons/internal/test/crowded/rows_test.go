@@ -27,6 +27,12 @@ const (
 
 	// controlScan must be found to grow, which proves that the server's counts are read.
 	controlScan = "SELECT MAX(reported_at) AS control_scan FROM go_cyborg_hosts"
+
+	// insertRunningErase gives the drive of a host a lease that does not expire. Erases take hours, so a large fleet has many.
+	insertRunningErase = `INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)
+		SELECT h.uuid, h.uuid, 'cyborg-step:clean', 1, h.id, 0, h.created_at, TIMESTAMP '9999-01-01 00:00:00'
+		FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id
+		WHERE d.hostname = '%s' AND d.type = 'NVME'`
 )
 
 func TestRowsExaminedForAServerDoNotGrowWithTheFleetIntegration(t *testing.T) {
@@ -52,7 +58,7 @@ func compareFleets(c *testcloud.Cloud, server meteredServer) {
 	host := c.AddHost(hostName, describeHardware())
 	c.Must(c.Client.DisableDevice(c.Context(), host.Provider(testcloud.GroupedGPU).Device().UUID))
 
-	// The other hosts are copies of this one at a time when it has both a history and a server.
+	// The other hosts are copies of this one at a time when it has both a history and a server. Each also runs an erase.
 	runServerLife(c, host)
 	guest := bootServer(c, host)
 	rows := testutil.ReadHostRows(c.T, db, server.Driver)
@@ -64,6 +70,8 @@ func compareFleets(c *testcloud.Cloud, server meteredServer) {
 		for ; hosts < size; hosts++ {
 			names := strings.NewReplacer(hostName, fmt.Sprint("compute-", hosts), driveSerial, fmt.Sprint("serial-", hosts))
 			rows.InsertCopy(hosts, func(text string) string { return names.Replace(testutil.CopyIdentifier(text, hosts)) })
+			_, err := db.Exec(fmt.Sprintf(insertRunningErase, fmt.Sprint("compute-", hosts)))
+			c.Must(err)
 		}
 		rows.Analyze()
 		return server.measure(c.T, db, func() {

@@ -136,6 +136,8 @@ func (h *HostRows) Analyze() {
 		_, err := h.db.Exec(command + table.name)
 		Must(h.t, err)
 	}
+	_, err := h.db.Exec(command + "quota_usages") // leases are not copied, but a test may add some
+	Must(h.t, err)
 }
 
 // CopyIdentifier returns the UUID or hexadecimal digest that replaces text in copy n. It leaves other strings unchanged.
