@@ -363,37 +363,27 @@ func TestDrainedHostsThatAreSwitchedOffAreNoOutage(t *testing.T) {
 	})
 }
 
-func TestCommandsOfTheReplacementPageLeadToANewCardInService(t *testing.T) {
+func TestDisabledLostCardIsReplacedByAnotherModelAndThenRetired(t *testing.T) {
 	withHost(t, testcloud.Hardware{Devices: twoGPUs, Config: nvidiaOnly}, func(c cloud) {
-		page, err := os.ReadFile("../../../../docs/operator/replace-card.md")
-		c.Must(err)
 		server := c.Boot(c.host.Provider(gpu))
 		c.pull(gpu)
-		var out string
-		for line := range strings.Lines(string(page)) {
-			command, isCommand := strings.CutPrefix(strings.TrimSpace(line), "cyborg-manage ")
-			switch {
-			case isCommand:
-				out += c.run(command, 0, "")
-			case strings.HasPrefix(line, "4. "):
-				if !strings.Contains(out, "card_lost") || !strings.Contains(out, server.ID) {
-					c.Errorf("the commands do not show the problem and the guest:\n%s", out)
-				}
-				server.Delete()
-				c.host.StopAgent()
-				c.Must(os.Rename(filepath.Join(c.host.Sysfs, "bus", gpu), filepath.Join(c.host.Sysfs, "bus/pci/devices", gpu)))
-				c.write(gpu, "device", "0x7f03")
-				c.host.StartAgent()
-				c.Pass(onePeriod)
-				c.wantProblems()
-				c.wantFree(gpu, 0)
-			case strings.HasPrefix(line, "## Retire"):
-				c.wantFree(gpu, 1)
-				c.run("capacity", 0, "10de:7f03")
-				c.Boot(c.host.Provider(gpu)).Delete()
-				c.pull(gpu)
-			}
-		}
+		c.run("device disable compute-1 "+gpu, 0, "")
+		server.Delete()
+		c.host.StopAgent()
+		c.Must(os.Rename(filepath.Join(c.host.Sysfs, "bus", gpu), filepath.Join(c.host.Sysfs, "bus/pci/devices", gpu)))
+		c.write(gpu, "device", "0x7f03")
+		c.host.StartAgent()
+		c.Pass(onePeriod)
+		c.wantProblems()
+		c.wantFree(gpu, 0)
+
+		c.run("device enable compute-1 "+gpu, 0, "")
+		c.wantFree(gpu, 1)
+		c.run("capacity", 0, "10de:7f03")
+		c.Boot(c.host.Provider(gpu)).Delete()
+
+		c.pull(gpu)
+		c.run("device retire compute-1 "+gpu+" --reason retired", 0, "")
 		c.wantProblems()
 		c.run("audit-log", 0, "retired")
 	})

@@ -337,7 +337,7 @@ func TestSecondMachineWithoutACensusIsRefusedToo(t *testing.T) {
 	})
 }
 
-func TestCommandsOfTheHostNamePageHandOverAHostInUse(t *testing.T) {
+func TestHandOverByDMIUUIDMovesAHostInUse(t *testing.T) {
 	runMachine(t, describeMachine("x", "1b"), func(b bay) {
 		server := b.Boot(b.at("1b"))
 		b.host.StopAgent()
@@ -345,9 +345,8 @@ func TestCommandsOfTheHostNamePageHandOverAHostInUse(t *testing.T) {
 		b.Pass(untilStale)
 		second.wantMachineRefused()
 
-		if output := b.followPage("host-name.md", "Hand a name over"); !strings.Contains(output, "machine_refused") {
-			b.Errorf("the commands do not show the problem:\n%s", output)
-		}
+		b.mustManage("host", "hand-over", "compute-1", "4c4c4544-0042-3510-8052-b4c04f4d3232")
+		b.Pass(2 * time.Minute)
 		b.wantStart(server, onBus("2b"))
 		b.wantQueueConsumed(true)
 		b.wantProblem()

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -110,15 +108,11 @@ func TestReplaceKeepsANewDriveInTheSameBayForTheServer(t *testing.T) {
 	})
 }
 
-func TestReplacePageSavesHalfOfAMirror(t *testing.T) {
+func TestReplaceInTheSameSlotIsAuditedWithItsReason(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b bay, s *testcloud.Server, _ func()) {
-		page, err := os.ReadFile("../../../../docs/operator/replace-device.md")
-		b.Must(err)
 		b.plugBlankDrive(failedBay)
-		for _, command := range regexp.MustCompile(`(?m)^ {4,}cyborg-manage (.*)`).FindAllStringSubmatch(string(page), -1) {
-			b.mustManage(strings.Fields(strings.ReplaceAll(command[1], "compute-1", "cn1"))...)
-		}
+		b.mustManage("device", "replace", "cn1", failedBay, "--reason", "ticket-4711")
 		b.wantRestart(s, failedBay, healthyBay)
 		b.wantProblem()
 		if log := b.Manage("audit-log").Stdout; !strings.Contains(log, "in place of "+failedBay+": ticket-4711") {

@@ -19,6 +19,8 @@ type Page struct {
 	Values map[string]string
 	// Configure receives each block of configuration on the way to a command. If it is nil, such a block fails the test.
 	Configure func(block string)
+	// IgnoresOutput accepts any output. It is for a further test of the same steps, in another situation than the page's example.
+	IgnoresOutput bool
 
 	name    string
 	run     Runner
@@ -102,7 +104,7 @@ func (p *Page) ExpectOutput(output string) {
 	p.T.Helper()
 	shown := p.take(outputStep)
 	realIDs, ok := matchOutput(shown, output, p.Values)
-	if !ok {
+	if !ok && !p.IgnoresOutput {
 		p.T.Errorf("%s shows:\n%s\nbut the output is:\n%s", p.name, shown, output)
 	}
 	maps.Copy(p.realIDs, realIDs)
@@ -119,12 +121,10 @@ func (p *Page) followStep() (output string) {
 	for i, arg := range args {
 		args[i] = cmp.Or(p.Values[arg], p.realIDs[arg], arg)
 	}
-	p.T.Logf("$ %s", command)
 	output = p.run(args)
+	p.T.Logf("$ %s\n%s", command, output)
 	if p.isNext(outputStep) {
 		p.ExpectOutput(output)
-	} else if output != "" {
-		p.T.Logf("\n%s", output)
 	}
 	return output
 }

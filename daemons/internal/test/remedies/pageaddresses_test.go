@@ -1,0 +1,120 @@
+package remedies_test
+
+import (
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+)
+
+// renumberUnderServer returns a stopped server whose card has moved from the first address to the second.
+func (r reader) renumberUnderServer() *testcloud.Server {
+	s := r.bootNamed("train-7", r.host.Provider(first))
+	r.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+	r.changeBootID()
+	r.shiftBuses()
+	r.settle()
+	return s
+}
+
+func (r reader) wantRefusedStart(s *testcloud.Server) {
+	r.Helper()
+	if addresses, err := s.Start(); err == nil {
+		r.Errorf("the server starts with %v, want a refusal", addresses)
+	}
+}
+
+func TestAddressPageStartsAServerWhoseCardHasMoved(t *testing.T) {
+	runReader(t, describePair(withCleanup), func(r reader) {
+		r.expectStart(r.renumberUnderServer(), second)
+		r.open("pci-addresses.md", "Check the host after a boot").RunRest()
+		r.wantNoProblems()
+		r.expectFree(third)
+	})
+}
+
+func TestAddressPageIdentifiesAnAmbiguousCard(t *testing.T) {
+	runReader(t, describePairWithout("slot|serial", ""), func(r reader) {
+		s := r.renumberUnderServer()
+		r.wantRefusedStart(s)
+		p := r.open("pci-addresses.md", "Identify devices", "Check the host after a boot")
+		p.RunThrough("device identify")
+		r.host.AwaitPeriod()
+		p.RunRest()
+		r.wantNoProblems()
+		r.expectStart(s, second)
+		r.expectFree(third)
+	})
+}
+
+func TestAddressPageGivesACleanCardForOneThatCannotBeLocated(t *testing.T) {
+	runReader(t, describePairWithout("slot|serial", withCleanup), func(r reader) {
+		s := r.renumberUnderServer()
+		r.host.Memory.Write(second, tenantData)
+		r.host.Memory.Write(third, tenantData)
+		giveUp := r.open("pci-addresses.md", "If you cannot tell the cards apart")
+		giveUp.RunThrough("device identify")
+		r.host.AwaitPeriod()
+		giveUp.RunThrough(third)
+		r.settle()
+
+		p := r.open("replace-device.md")
+		p.Values["db-3"] = s.ID
+		p.IgnoresOutput = true
+		p.RunRest()
+		giveUp.RunRest()
+		r.wantNoProblems()
+		if left := r.host.Memory.Read(second) + r.host.Memory.Read(third); left != "" {
+			r.Errorf("the cards hold %q, want both cleaned", left)
+		}
+	})
+}
+
+func TestAddressPageConfirmsACardWithNewIDs(t *testing.T) {
+	runReader(t, describePair(""), func(r reader) {
+		s := r.bootOnFirst()
+		r.refit("20b5", "20b6")
+		r.settle()
+		r.wantRefusedStart(s)
+		r.open("pci-addresses.md", "A card with new IDs").RunRest()
+		r.settle()
+		r.expectStart(s, first)
+		r.wantHealth(3, "WARNING card_change_while_held", "1 problem")
+	})
+}
+
+func TestAddressPageResolvesAChangedSelection(t *testing.T) {
+	t.Parallel()
+	for heading, wantFree := range map[string][]string{"Correct a rule": {first}, "Accept the new selection": {first, third}} {
+		t.Run(heading, func(t *testing.T) {
+			h := describePair("")
+			h.Config += "exclude_list = " + second
+			runReader(t, h, func(r reader) {
+				r.host.Renumber(map[string]string{"2b": "3b"})
+				r.host.StartAgent()
+				r.settle()
+				if free := r.host.Provider(third).Units().Free(); free != 0 {
+					r.Errorf("the moved card has %d free units, want none", free)
+				}
+				p := r.open("pci-addresses.md", heading)
+				p.Configure = func(block string) { r.host.Hardware.Config = selectGPUs("") + block }
+				p.RunRest()
+				r.wantNoProblems()
+				r.expectFree(wantFree...)
+			})
+		})
+	}
+}
+
+func TestHostNamePageHandsOverAHostInUse(t *testing.T) {
+	runReader(t, describePairWithout("serial", ""), func(r reader) {
+		r.startMachine(r.host, "0d6f3c52-8a41-4e0b-b7d9-52c1e6a9f310", "4C4C4544-0037-4A10-8051-C7C04F563133")
+		s := r.bootOnFirst()
+		r.host.Renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		r.startMachine(r.host, "7be1a9c4-35d2-4f68-9c07-e84b20d5a6f1", "4C4C4544-0042-3510-8052-B4C04F4D3232")
+		r.settle()
+		r.settle() // the host is stale now
+		r.open("host-name.md").RunRest()
+		r.wantNoProblems()
+		r.expectStart(s, second)
+	})
+}

@@ -1,0 +1,84 @@
+package remedies_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+)
+
+// runAfterFailedCleanup runs a test in which the first GPU is in error, and the cause of that has been removed.
+func runAfterFailedCleanup(t *testing.T, test func(reader)) {
+	t.Helper()
+	var isBusy atomic.Bool
+	scrub := func(context.Context, []string) (string, error) {
+		if isBusy.Load() {
+			return "GPU is in use by another client", errors.New("exit status 3")
+		}
+		return "", nil
+	}
+	h := describePair(withCleanup)
+	h.Adjust = func(e *agentcmd.Embedding) {
+		e.WrapHost = func(host drivers.Host) drivers.Host {
+			host.RunCleanup = scrub
+			return host
+		}
+	}
+	runReader(t, h, func(r reader) {
+		s := r.bootOnFirst()
+		isBusy.Store(true)
+		s.Delete()
+		r.settle()
+		r.settle()
+		isBusy.Store(false)
+		test(r)
+	})
+}
+
+func TestCleanCardsPageRepeatsAFailedCleanup(t *testing.T) {
+	runAfterFailedCleanup(t, func(r reader) {
+		p := r.open("clean-cards.md", "Clean a card again")
+		p.RunThrough("device clean")
+		r.wantNoProblems()
+		p.RunRest()
+		r.expectFree(first, second)
+	})
+}
+
+func TestCleanCardsPageOverridesAFailedCleanup(t *testing.T) {
+	runAfterFailedCleanup(t, func(r reader) {
+		r.open("clean-cards.md", "Declare a card clean").RunRest()
+		r.wantNoProblems()
+		r.expectFree(first, second)
+	})
+}
+
+func TestTroubleshootingPageShowsAFailedCleanup(t *testing.T) {
+	runAfterFailedCleanup(t, func(r reader) {
+		r.bootNamed("train-7", r.host.Provider(second))
+		r.open("troubleshooting.md").RunRest()
+	})
+}
+
+func TestFaultsPageAcceptsANarrowLink(t *testing.T) {
+	runReader(t, testcloud.Hardware{Devices: gpuBehindPort, Config: selectGPUs("")}, func(r reader) {
+		r.writeAttribute(first, "current_link_width", "4")
+		r.settle()
+		r.open("faults.md").RunRest()
+		r.wantNoProblems()
+	})
+}
+
+func TestConflictsPageShowsTheCardOfAHeldVirtualFunction(t *testing.T) {
+	h := testcloud.StandardHardware()
+	h.Drives = nil
+	h.Config = "[agent]\nenabled_drivers = pci_driver\n[pci]\n" + `device_spec = {"vendor_id": "1002", "address": "0000:5e:00.*"}`
+	runReader(t, h, func(r reader) {
+		r.boot(r.host.Provider(testcloud.VirtualFunction1))
+		r.open("conflicts.md").RunRest()
+	})
+}
