@@ -36,7 +36,8 @@ func TestOperatorPagesWithCommandsAreOpenedByATest(t *testing.T) {
 		if filepath.Dir(name) != "operator" || needsKolla || !command.MatchString(read(t, name)) {
 			continue
 		}
-		if !regexp.MustCompile(`["/]` + regexp.QuoteMeta(filepath.Base(name)) + `"`).MatchString(tests.String()) {
+		ending := filepath.Base(name) + `"`
+		if !strings.Contains(tests.String(), `"`+ending) && !strings.Contains(tests.String(), "/"+ending) {
 			t.Errorf("no test runs the commands of docs/%s; see docs/contributor/testing.md", name)
 		}
 	}
