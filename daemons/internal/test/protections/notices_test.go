@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -44,7 +43,11 @@ func writeFile(c *testcloud.Cloud, path, content string) {
 
 // newOpenHost returns a host on which the agent can read everything.
 func newOpenHost(c *testcloud.Cloud) *testcloud.Host {
-	h := c.NewHost("cn1", testcloud.Hardware{Devices: strings.Replace(twoGPUs, "slot=1", "slot=1 dsn="+serial, 1), Config: pciConfig + allGPUs + "\n"})
+	return newOpenHostNamed(c, "cn1")
+}
+
+func newOpenHostNamed(c *testcloud.Cloud, name string) *testcloud.Host {
+	h := c.NewHost(name, testcloud.Hardware{Devices: strings.Replace(twoGPUs, "slot=1", "slot=1 dsn="+serial, 1), Config: pciConfig + allGPUs + "\n"})
 	writeFile(c, filepath.Join(h.Dir, guestFile), "<domain/>")
 	writeFile(c, filepath.Join(h.Dir, uuidFile), "4c4c4544-0042-3510-8052-b4c04f4e3332\n")
 	writeFile(c, filepath.Join(h.Dir, bootIDFile), "0b0b7f3c-6d0e-4f0a-9d55-1f4f6f8f2a10\n")
@@ -68,6 +71,7 @@ func tryAgentCommand(c *testcloud.Cloud, h *testcloud.Host, args ...string) (cod
 	var out strings.Builder
 	call := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &out, Stderr: &out}
 	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, Custom: h.Hardware.Drivers}
+	daemon.OpenBus = c.Tool().OpenBus
 	code = daemon.Main(c.Context(), call)
 	return code, out.String()
 }
@@ -247,12 +251,10 @@ func TestExplainShowsIdentityAndCleanupAsThePageDoes(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := newOpenHost(c)
 		h.Hardware.Config = pciConfig + `[{"address": "` + first + `", "cleanup_command": ["/bin/true"]}, {"address": "` + second + `"}]` + "\n"
-		page, err := os.ReadFile("../../../../docs/operator/protections.md")
-		c.Must(err)
+		openPage(c, h, "protections.md", "Check a card").RunRest()
 		for format, parts := range map[string][]string{
-			"table": {regexp.MustCompile("```text\n([^`]+)").FindStringSubmatch(string(page))[1]},
-			"json":  {`"dsn": "` + serial, `"cleaned": true`, `"cleaned": false`},
-			"html":  {"serial " + serial, ">cleaned<", ">not cleaned<"},
+			"json": {`"dsn": "` + serial, `"cleaned": true`, `"cleaned": false`},
+			"html": {"serial " + serial, ">cleaned<", ">not cleaned<"},
 		} {
 			got := runAgentCommand(c, h, "explain", "--sysfs", h.Sysfs, "-o", format)
 			for _, want := range parts {
