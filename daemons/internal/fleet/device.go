@@ -123,6 +123,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 			r.Detail = "conflicts with " + cause.Blocker.String()
 		}
 	case reconcile.CauseGuest:
+		b.guests = appendDistinct(b.guests, cause.Blocker.Instance)
 		return guestReason(cause.Blocker, b.host.Hardware.IsUncertainGuest(cause.Blocker.Instance))
 	case reconcile.CauseOrphan:
 		r.Detail = "an ARQ holds a unit that Placement does not allocate to its instance"
@@ -173,7 +174,7 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	case code == reconcile.CauseOperationUnknown:
 		return newReason(CodeOperationUnknown, "the agent has stopped confirming the erase", b.findOwnSite().adviseOnIdleCleanup())
 	case b.Erase.Waiting != "":
-		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(waitCause(b.Erase.Waiting)))
+		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(b.findWait()))
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}
 }

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -123,9 +124,7 @@ func (g diagnosis) listAffectedServers(p *Problem, devices []*Device) (servers [
 		for _, holder := range d.Holders {
 			servers = appendDistinct(servers, AffectedServer{holder.Instance, holder.Project})
 		}
-		if d.Erase != nil {
-			servers = appendDistinct(servers, AffectedServer{Instance: waitCause(d.Erase.Waiting).findInstance()})
-		}
+		servers = appendDistinct(servers, AffectedServer{Instance: d.findWait().instance})
 		for _, guest := range g.stored.Hardware.Guests {
 			if slices.ContainsFunc(guest.Functions, d.hasFunction) {
 				servers = appendDistinct(servers, AffectedServer{Instance: guest.Instance})
@@ -169,6 +168,8 @@ func (g diagnosis) isExpected(p *Problem, devices []*Device) bool {
 	switch {
 	case g.host.Drained && isSilent && followsFromSilence:
 		return true
+	case p.Code == CodeGuest:
+		return !slices.ContainsFunc(devices, func(d *Device) bool { return slices.ContainsFunc(d.guests, g.needsRestore) })
 	case p.Code == CodeEraseWaiting:
 		return slices.ContainsFunc(devices, g.isUsedByGuest)
 	case p.Code == Code(reconcile.CauseAddressChanged):
@@ -177,9 +178,23 @@ func (g diagnosis) isExpected(p *Problem, devices []*Device) bool {
 	return false
 }
 
+// needsRestore reports whether a guest has lost its ARQs on this host, and no other problem says so. A guest that still has
+// ARQs here has an outdated definition, which its next start rewrites.
+func (g diagnosis) needsRestore(guest string) bool {
+	for _, d := range g.host.Devices {
+		hasARQ := slices.ContainsFunc(d.Holders, func(h Holder) bool { return strings.EqualFold(h.Instance, guest) })
+		wait := d.findWait()
+		keepsItsData := wait.instance == guest && !wait.isUseByGuest()
+		if hasARQ || keepsItsData {
+			return false
+		}
+	}
+	return g.wasBound[guest]
+}
+
 // isUsedByGuest relies on the conductor, which renews the time of a card's cleanup for as long as the agent sees the guest.
 func (g diagnosis) isUsedByGuest(d *Device) bool {
-	return d.Erase != nil && waitCause(d.Erase.Waiting).isUseByGuest() && g.now.Sub(d.Erase.Since) <= overdueAfter
+	return d.findWait().isUseByGuest() && g.now.Sub(d.Erase.Since) <= OverdueAfter
 }
 
 // awaitsFirstCleanup is true for a replacement card that no server holds. If its cleanup fails or waits, that is the problem.

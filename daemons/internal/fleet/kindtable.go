@@ -246,8 +246,8 @@ var kinds = []Kind{
 		Remedy:  "follow the advice of `audit`",
 	},
 	{
-		Code: "guest_without_arq", Severity: SeverityInfo, IsOftenBrief: true, isDeviceReason: true,
-		Meaning:  "a libvirt guest has the function, or a related one, without an ARQ, as with Nova's own passthrough",
+		Code: "guest_without_arq", Severity: SeverityWarning, IsOftenBrief: true, isDeviceReason: true,
+		Meaning:  "a libvirt guest has the function, or a related one, without an ARQ. It is `info` unless the guest has lost its ARQs",
 		Remedy:   "none for Nova's own guest; otherwise follow the advice of `audit --ask-hosts`, or undefine the guest",
 		Explains: []Code{"erase_waiting"},
 	},

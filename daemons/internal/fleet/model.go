@@ -111,6 +111,7 @@ type Device struct {
 
 	handles  []string     // attach_info, parsed only when needed
 	topology pci.Topology // of the host
+	guests   []string     // the instances that have one of its functions, or a related one, without an ARQ
 }
 
 // Provider is a deployable, which Placement knows as a resource provider.
@@ -158,4 +159,6 @@ type Erase struct {
 	// IsOverdue means that the cleanup has been pending or running for over an hour, and is not queued behind another.
 	IsOverdue   bool                  `json:"-"`
 	DeviceState reconcile.DeviceState `json:"-"`
+	// CommandBeganAt is the time at which a card entered the state cleaning. It is zero in other states, and for a drive.
+	CommandBeganAt time.Time `json:"-"`
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// overdueAfter is the time after which a cleanup should have ended.
-const overdueAfter = time.Hour
+// OverdueAfter is the time after which a cleanup should have ended.
+const OverdueAfter = time.Hour
 
 // Reader runs the queries. Only Store is required. A Reader is safe for concurrent use.
 type Reader struct {
@@ -65,7 +65,21 @@ func (r *Reader) readSnapshot(ctx context.Context, q store.FleetQuery) (*snapsho
 	if err != nil {
 		return nil, fmt.Errorf("read the history of problems: %w", err)
 	}
-	return &snapshot{Fleet: rows, starts: starts, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}, nil
+	s := &snapshot{Fleet: rows, starts: starts, models: nameModels(rows.Hosts, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}
+	if s.wasBound, err = r.Store.SelectBoundInstances(ctx, listGuests(rows.Hosts)); err != nil {
+		return nil, fmt.Errorf("read the binds of guests without ARQs: %w", err)
+	}
+	return s, nil
+}
+
+// listGuests returns the instances that have functions without an ARQ.
+func listGuests(hosts []*store.Host) (guests []string) {
+	for _, h := range hosts {
+		for _, guest := range h.Hardware.Guests {
+			guests = append(guests, guest.Instance)
+		}
+	}
+	return guests
 }
 
 // snapshot holds all inputs of an overview.
@@ -75,6 +89,8 @@ type snapshot struct {
 	models map[product]model
 	now    time.Time
 	period time.Duration
+	// wasBound holds the guests without an ARQ that once had one, and so are not Nova's own.
+	wasBound map[string]bool
 	// servers holds the answers of Nova, which is asked only for the details of a host.
 	servers map[string]instances.Lookup
 }
@@ -136,7 +152,10 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 
 func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 	if changedAt, isKnown := s.ChangedAt[d.UUID]; isKnown && d.Erase != nil {
-		d.Erase.IsOverdue = s.now.Sub(changedAt) > overdueAfter && !h.isQueued(d)
+		d.Erase.IsOverdue = s.now.Sub(changedAt) > OverdueAfter && !h.isQueued(d)
+		if d.isCleanedInTurn() && d.Erase.DeviceState == reconcile.StateCleaning {
+			d.Erase.CommandBeganAt = changedAt
+		}
 	}
 	for _, reason := range d.Reasons {
 		if reason.Code.Kind().isDeviceReason {
@@ -149,16 +168,15 @@ func (s *snapshot) addDeviceProblems(h *Host, stored *store.Host, d *Device) {
 	}
 }
 
-// isQueued reports whether a card's cleanup may only wait for another card's command. Interrupted cleanups resume one at a time,
-// and appear to run meanwhile. If the agent dies, the leases expire, and the cleanups that have begun become overdue.
+// isQueued reports whether a pending cleanup may only wait for another card's command. If the queue is stuck, the card at its
+// head still becomes overdue.
 func (h *Host) isQueued(d *Device) bool {
-	isAbandoned := d.Erase.DeviceState == reconcile.StateCleaning && !d.Erase.Running
-	if !d.isCleanedInTurn() || d.Erase.Waiting != "" || isAbandoned {
+	if !d.isCleanedInTurn() || d.Erase.Waiting != "" || d.Erase.DeviceState == reconcile.StateCleaning {
 		return false
 	}
 	return slices.ContainsFunc(h.Devices, func(other Device) bool {
 		hasBegun := other.Erase != nil && other.Erase.DeviceState == reconcile.StateCleaning
-		return hasBegun && other.UUID != d.UUID && other.isCleanedInTurn()
+		return hasBegun && other.isCleanedInTurn()
 	})
 }
 

@@ -80,7 +80,7 @@ func (s site) adviseOnWait(cause waitCause) remedy.Ways {
 // adviseOnKeptData returns the remedy for a device whose last server may still need it.
 func (s site) adviseOnKeptData(cause waitCause) (ways remedy.Ways) {
 	discard := remedy.NewWay(remedy.DataIsExpendable, s.actOnDevice("clean", "--discard-data", "--reason", "data-given-up"))
-	server := cause.findInstance()
+	server := cause.instance
 	if server == "" {
 		return remedy.Ways{discard.WithWarning("this erases the device")}
 	}
@@ -127,7 +127,7 @@ func (s site) adviseOnDrive(drive cyborgrpc.DriveStatus, wait string) remedy.Way
 	case hasFailed:
 		return s.adviseOnFailedCleanup()
 	case wait != "":
-		return s.adviseOnWait(waitCause(wait))
+		return s.adviseOnWait(parseWait(wait))
 	}
 	return remedy.Only(remedy.Do(remedy.RemoveCause, "remove that cause; the agent checks the drive again by itself"))
 }

@@ -5,34 +5,66 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 )
 
-// waitCause is the reason why a cleanup is delayed. Conductors and agents of all releases store it as text, which only the
-// methods of this type interpret.
-type waitCause string
+// waitCause says why a cleanup is delayed. The zero value is an unknown cause, whose remedy destroys nothing.
+type waitCause struct {
+	instance  string // empty unless the cleanup waits for an instance
+	reason    erasepolicy.Reason
+	hasAdvice bool // false if the conductor lacked a service's answer
+}
 
-var waitingInstance = regexp.MustCompile(`waiting for instance ([0-9a-fA-F-]{36}):`)
+// waitForGuestOfVF is a reason that only agents give.
+const waitForGuestOfVF erasepolicy.Reason = "its libvirt definition names a virtual function of the device"
 
-// findInstance returns the instance for which the cleanup waits, or "".
-func (c waitCause) findInstance() string {
-	if match := waitingInstance.FindStringSubmatch(string(c)); match != nil {
-		return match[1]
+var waitFormat = regexp.MustCompile(`erase is waiting(?: for instance (\S+))?: ([^;]*)(;?)`)
+
+// parseWait reads the text that conductors and agents of all releases store: "erase is waiting[ for instance UUID]: REASON[; ADVICE]".
+// The wording of the advice is ignored, because it changes between releases.
+func parseWait(text string) waitCause {
+	// A conflict is described with the name of a guest, which must not select a remedy.
+	if strings.Contains(text, "it conflicts with ") {
+		return waitCause{reason: erasepolicy.WaitForRelative}
 	}
-	return ""
+	match := waitFormat.FindStringSubmatch(text)
+	if match == nil {
+		return waitCause{}
+	}
+	cause := waitCause{reason: erasepolicy.Reason(match[2]), hasAdvice: match[3] != ""}
+	if uuid.Validate(match[1]) == nil {
+		cause.instance = match[1]
+	}
+	return cause
+}
+
+// findWait returns the zero value if no cleanup is delayed.
+func (d *Device) findWait() waitCause {
+	if d.Erase == nil {
+		return waitCause{}
+	}
+	return parseWait(d.Erase.Waiting)
 }
 
 func (c waitCause) isAnyOf(reasons ...erasepolicy.Reason) bool {
-	return slices.ContainsFunc(reasons, func(r erasepolicy.Reason) bool { return c.contains(string(r)) })
+	return slices.Contains(reasons, c.reason)
 }
 
 // isUseByGuest reports whether a guest has the device, one of its virtual functions or a conflicting function.
 func (c waitCause) isUseByGuest() bool {
-	return c.contains("its libvirt definition names ") || c.contains("it conflicts with ")
+	return c.isAnyOf(erasepolicy.WaitForDefinition, waitForGuestOfVF, erasepolicy.WaitForRelative)
 }
 
-func (c waitCause) allowsDiscarding() bool { return c.contains("give up the data") }
+// allowsRestoring reports whether the instance may have lost its ARQ by accident.
+func (c waitCause) allowsRestoring() bool {
+	return c.isAnyOf(erasepolicy.WaitForDriveAllocation, erasepolicy.WaitForAllocations, erasepolicy.WaitForTask,
+		erasepolicy.WaitForRestore, erasepolicy.WaitForRecord)
+}
 
-func (c waitCause) allowsRestoring() bool { return c.contains("arq restore") }
-
-func (c waitCause) contains(phrase string) bool { return strings.Contains(string(c), phrase) }
+// allowsDiscarding reports whether the wait only protects data that an operator may give up.
+func (c waitCause) allowsDiscarding() bool {
+	protectsData := c.allowsRestoring() || c.isAnyOf(erasepolicy.WaitForDeletion, erasepolicy.WaitForOtherHost, erasepolicy.WaitForOtherCopy)
+	return protectsData && c.hasAdvice
+}

@@ -11,6 +11,7 @@ import (
 // evaluation is what the job count-units remembers of its last run.
 type evaluation struct {
 	isOverdue map[string]bool // by device UUID
+	begun     begunCleanups
 	// settlingSince says when each settling problem was first seen. The keys have no Detail.
 	settlingSince map[store.Problem]time.Time
 }
@@ -27,7 +28,7 @@ func (p *Plane) evaluateFleet(ctx context.Context) error {
 	if overview == nil { // the reading has failed, or was not due
 		return err
 	}
-	p.reportOverdueErases(overview.Erases())
+	p.reportOverdueErases(overview.Erases(), readAt)
 	return p.deps.Store.SyncProblems(ctx, p.evaluated.selectLastingProblems(overview.Problems(), readAt), readAt)
 }
 
@@ -56,10 +57,11 @@ func (e *evaluation) selectLastingProblems(problems []fleet.Problem, now time.Ti
 }
 
 // reportOverdueErases logs each overdue erase once. The agent's own metrics are unavailable if its host is down.
-func (p *Plane) reportOverdueErases(erases []fleet.Erase) {
+func (p *Plane) reportOverdueErases(erases []fleet.Erase, now time.Time) {
+	p.evaluated.begun = p.evaluated.begun.advance(erases, now)
 	isOverdue := map[string]bool{}
 	for _, e := range erases {
-		if !e.IsOverdue {
+		if !e.IsOverdue || p.evaluated.begun.hasWaitedRecently(e, now) {
 			continue
 		}
 		isOverdue[e.Device] = true

@@ -216,3 +216,15 @@ func TestBlockedCardTakesNoTurnAndIsOverdueBesideARunningCommand(t *testing.T) {
 		h.expectCards(reconcile.StateAvailable, queuedCards)
 	})
 }
+
+func TestConcurrentCleanupsDoNotKeepEachOtherFromBeingOverdue(t *testing.T) {
+	withQueueHost(t, 5*time.Minute, func(h *queueHost) {
+		h.restart("cleanup_concurrency = 8")
+		h.Pass(time.Minute)
+		h.backdate(reconcile.StateCleaning)
+		h.Pass(time.Minute)
+		h.expectOverdue(queuedCards)
+		h.Pass(h.duration)
+		h.expectNoProblem()
+	})
+}

@@ -67,6 +67,13 @@ var cleanupScenarios = []scenario{
 		w.expectStart(s, first)
 		w.expectData(first, true)
 	}},
+	{"server gets its GPU back", "erase_waiting", func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		s := w.bootOnFirst()
+		w.Must(s.DeleteARQs())
+		w.confirm(remedy.ServerIsOnHost)
+		w.expectStart(s, first)
+	}},
 	{"erase is repeated", "erase_failed drive", func(w *world) {
 		w.failErase()
 		w.allow(remedy.RemoveCause, func() { w.host.Drives.Leave(first) })

@@ -68,13 +68,22 @@ var hostScenarios = []scenario{
 		w.Exec("UPDATE extended_accelerator_requests SET attach_handle_id = (SELECT MIN(id) FROM attach_handles)")
 		w.Exec("UPDATE attach_handles SET in_use = FALSE WHERE id > (SELECT MIN(id) FROM attach_handles)")
 	}},
+	{"server gets its ARQ back", "guest_without_arq", func(w *world) {
+		w.addHost(describeGPUs(""))
+		s := w.bootOnFirst()
+		w.Must(s.DeleteARQs())
+		w.confirm(remedy.ServerIsOnHost)
+		w.expectStart(s, first)
+	}},
 	{"unwanted guest is undefined", "guest_without_arq", func(w *world) {
+		w.faults = 0
 		w.addHost(describeGPUs(""))
 		w.NewServer().DefineGuestWith(w.host, first)
 		w.confirm(remedy.GuestIsUnwanted)
 		w.expectFree(first, second, third)
 	}},
 	{"server is newer than the database", "guest_without_arq", func(w *world) {
+		w.faults = 0 // the database cannot tell it from Nova's own guest
 		w.addHost(describeGPUs(""))
 		profile := w.Profile(w.host.Provider(first).Units().Class)
 		restore := w.Backup()
@@ -85,12 +94,14 @@ var hostScenarios = []scenario{
 		w.expectStart(s, first)
 	}},
 	{"forgotten reservation is removed", "placement_mismatch", func(w *world) {
+		w.faults = 0
 		w.addHost(describeGPUs(""))
 		w.host.Provider(first).SetInventory(1, 1)
 		w.confirm(remedy.DifferenceIsUnexplained)
 		w.expectFree(first, second, third)
 	}},
 	{"reservation of a clean drive is removed", "placement_mismatch", func(w *world) {
+		w.faults = 0
 		w.addHost(testcloud.Drives(first))
 		w.settle()
 		w.host.Provider(first).SetInventory(1, 1)

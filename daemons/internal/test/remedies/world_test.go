@@ -35,7 +35,7 @@ type world struct {
 	stopReports func()
 
 	agentMetrics *prometheus.Registry // nil for a Python agent
-	faults       int                  // the number of independent causes that the scenario has planted
+	faults       int                  // the number of planted causes that must raise an alert
 }
 
 func newWorld(c *testcloud.Cloud) *world {
