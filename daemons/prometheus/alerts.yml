@@ -1,4 +1,5 @@
 # Prometheus alert rules for the services' /metrics. See docs/operator/monitoring.md.
+# A rule that reads ALERTS must come after the rules whose alerts it reads.
 groups:
   - name: cyborg
     rules:
@@ -48,19 +49,26 @@ groups:
           cyborg_problem{severity!="info", code!~"report_overdue|stale|card_lost|device_faulty|no_iommu|no_vfio_driver|no_vgpu_type|link_degraded|pci_errors|withheld|drive|erase_overdue"}
           unless (cyborg_problem{code="erase_failed", type="NVME"}
           and on (host) (cyborg_agent_host and on (job, instance) cyborg_nvme_devices{state="error"} > 0))
-          unless (cyborg_problem{code=~"report_failed|placement_unreachable"} and on (job, instance) cyborg_ready == 0))
+          unless (cyborg_problem{code=~"report_failed|placement_unreachable"} and on (job, instance) ALERTS{alertname="CyborgServiceNotReady", alertstate="firing"})
+          unless (cyborg_problem{code="report_failed"}
+          and on (host) (cyborg_agent_host and on (job, instance) ALERTS{alertname="CyborgServiceNotReady", alertstate="firing"})))
         for: 10m
         annotations:
           summary: >-
             {{ if $labels.host }}Host {{ $labels.host }} has the problem {{ $labels.code }}{{ with $labels.address }} at {{ . }}{{ end }}.
             Run cyborg-manage health --host {{ $labels.host }}.
             {{- else }}The problem {{ $labels.code }} occurs {{ $value }} times. Run cyborg-manage health.{{ end }}
+      # This rule is silent while an alert for the host's agent is firing.
       - alert: CyborgHostStale
-        expr: max by (host) (cyborg_host_stale) == 1 unless on (host) (cyborg_host_drained or cyborg_problem{code="name_disputed"})
+        expr: >-
+          max by (host) (cyborg_host_stale) == 1
+          unless on (host) (cyborg_host_drained or cyborg_problem{code="name_disputed"})
+          unless on (host) (max_over_time(cyborg_agent_host[1d])
+          and on (job, instance) ALERTS{alertname=~"CyborgServiceDown|CyborgServiceNotReady", alertstate="firing"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Host {{ $labels.host }} has stopped reporting. Check its cyborg-agent.
+          summary: Host {{ $labels.host }} has stopped reporting. Check its cyborg-agent, or run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgHostsLate
         expr: max(cyborg_hosts_late) > 0
         for: 15m
@@ -68,19 +76,19 @@ groups:
         annotations:
           summary: Reports are overdue, but the hosts are not marked stale. Check the message bus.
       - alert: CyborgCardLost
-        expr: max by (host, address, problem) (cyborg_card_problem{health="lost"}) == 1
+        expr: max by (host, address, problem) (cyborg_card_problem{health="lost"} unless ignoring (health) cyborg_card_problem_secondary) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: Card {{ $labels.address }} of {{ $labels.host }} has left the PCI bus. Run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgCardFaulty
-        expr: max by (host, address, problem) (cyborg_card_problem{health="faulty"}) == 1
+        expr: max by (host, address, problem) (cyborg_card_problem{health="faulty"} unless ignoring (health) cyborg_card_problem_secondary) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: Card {{ $labels.address }} of {{ $labels.host }} is unusable ({{ $labels.problem }}). Run cyborg-manage health --host {{ $labels.host }}.
       - alert: CyborgCardDegraded
-        expr: max by (host, address, problem) (cyborg_card_problem{health="degraded"}) == 1
+        expr: max by (host, address, problem) (cyborg_card_problem{health="degraded"} unless ignoring (health) cyborg_card_problem_secondary) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -91,12 +99,25 @@ groups:
         labels: {severity: info}
         annotations:
           summary: No {{ $labels.resource_class }} unit is schedulable. Run cyborg-manage capacity.
+      # An allocation that cannot follow its card leaves an orphan, but no withheld unit.
       - alert: CyborgOrphanedARQs
-        expr: max(cyborg_arq_orphaned) > 0
+        expr: >-
+          max(cyborg_arq_orphaned) > 0
+          unless on () (ALERTS{alertname="CyborgProblem", code="placement_refused", alertstate="firing"} unless on () cyborg_problem{code="withheld"})
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: ARQs hold devices without a Placement allocation. Run cyborg-manage arq list --orphaned.
+      # This rule covers the refusals that the database does not explain. The API answers 409 to no other listing.
+      - alert: CyborgStartRefused
+        expr: >-
+          sum(increase(cyborg_api_requests_total{method="GET", resource="accelerator_requests", code="409"}[1h])) > 0
+          unless on () max_over_time(cyborg_fleet_problems{code=~"address_changed|name_disputed", severity="critical"}[1h]) > 0
+          unless on () max_over_time(cyborg_arq_orphaned[1h]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The API has refused the start of a server within the last hour. Run cyborg-manage audit.
       - alert: CyborgReservationsChanged
         expr: sum(increase(cyborg_placement_reserved_mismatch_total[1h])) > 0
         labels: {severity: critical}
@@ -127,12 +148,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An erase or cleanup has been pending for over an hour. Run cyborg-manage health.
-      # This rule is silent while the host has as many other alerts for its drives.
+      # Failed drives are left to CyborgEraseFailed. Withdrawn drives are left to the host's lasting problems, if it has as many.
+      # Nothing hides a drive that is not admitted, because only its agent knows it.
       - alert: CyborgDriveNeedsOperator
         expr: >-
           cyborg_nvme_drives_waiting > 0
-          unless on (job, instance) cyborg_nvme_drives_waiting <= on (job, instance) group_left () max by (job, instance) (
-          cyborg_agent_host * on (host) group_left () count by (host) (max by (host, address) (cyborg_problem{type="NVME", severity!="info"})))
+          unless on (job, instance) (cyborg_nvme_devices{state="new"} == 0 and on (job, instance) (
+          cyborg_nvme_drives_waiting <= on (job, instance) cyborg_nvme_devices{state="error"}
+          or cyborg_nvme_drives_waiting <= on (job, instance) max by (job, instance) (
+          cyborg_agent_host * on (host) group_left () count by (host) (max by (host, address) (
+          cyborg_problem{type="NVME", code=~"erase_failed|erase_overdue", severity="warning"} or cyborg_problem{type="NVME", severity="critical"})))))
         for: 1h
         labels: {severity: warning}
         annotations:

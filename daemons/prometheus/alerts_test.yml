@@ -104,7 +104,7 @@ tests:
       - {series: 'cyborg_host_drained{instance="conductor",host="h"}', values: '1x30 stale'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 29m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 2}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 1}]}
 
   # A drive's health warning fires only if it lasts, and clears when it ends.
   - interval: 1m
@@ -155,3 +155,67 @@ tests:
       - {series: 'cyborg_ready{instance="a"}', values: '0x20'}
     promql_expr_test:
       - {expr: count by (alertname) (ALERTS), eval_time: 15m, exp_samples: [{labels: '{alertname="CyborgServiceNotReady"}', value: 1}]}
+
+  # A silent host fires once, whether its agent is down, not ready, restarting or not scraped.
+  - interval: 2m
+    input_series:
+      - {series: 'up{instance="down"}', values: '1 0x9'}
+      - {series: 'up{instance="restarting"}', values: '1 0 1 0 1 0 1 0 1 0 1'}
+      - {series: 'cyborg_ready{instance="unready"}', values: '1 1 0x8'}
+      - {series: 'cyborg_build_info{instance="down"}', values: '1'}
+      - {series: 'cyborg_build_info{instance="restarting"}', values: '1'}
+      - {series: 'cyborg_agent_host{instance="down",host="down"}', values: '1'}
+      - {series: 'cyborg_agent_host{instance="restarting",host="restarting"}', values: '1'}
+      - {series: 'cyborg_agent_host{instance="unready",host="unready"}', values: '1'}
+      - {series: 'cyborg_host_stale{host="down"}', values: '_ _ _ 1x7'}
+      - {series: 'cyborg_host_stale{host="restarting"}', values: '_ _ _ 1x7'}
+      - {series: 'cyborg_host_stale{host="unready"}', values: '_ _ _ 1x7'}
+      - {series: 'cyborg_host_stale{host="unscraped"}', values: '_ _ _ 1x7'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, host) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CyborgServiceDown",instance="down"}', value: 1}
+          - {labels: '{alertname="CyborgServiceNotReady",instance="unready"}', value: 1}
+          - {labels: '{alertname="CyborgHostStale",host="restarting"}', value: 1}
+          - {labels: '{alertname="CyborgHostStale",host="unscraped"}', value: 1}
+
+  # An agent whose reports fail fires once.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_problem{instance="a",host="h",code="report_failed",severity="warning"}', values: '1x20'}
+      - {series: 'cyborg_agent_host{instance="agent",host="h"}', values: '1x20'}
+      - {series: 'cyborg_ready{instance="agent"}', values: '1x2 0x17'}
+    promql_expr_test:
+      - {expr: count by (alertname) (ALERTS), eval_time: 10m, exp_samples: [{labels: '{alertname="CyborgServiceNotReady"}', value: 1}]}
+
+  # Neither an ordinary delete nor the loss of another drive delays the alert for a waiting drive.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_problem{host="busy",address="1",type="NVME",code="erase_waiting",severity="warning"}', values: '_x30 1 stale'}
+      - {series: 'cyborg_problem{host="lossy",address="1",type="NVME",code="card_lost",severity="critical"}', values: '1x70'}
+      - {series: 'cyborg_agent_host{instance="busy",host="busy"}', values: '1x70'}
+      - {series: 'cyborg_nvme_drives_waiting{instance="busy"}', values: '1x70'}
+      - {series: 'cyborg_nvme_devices{instance="busy",state="new"}', values: '0x70'}
+      - {series: 'cyborg_agent_host{instance="lossy",host="lossy"}', values: '1x70'}
+      - {series: 'cyborg_nvme_drives_waiting{instance="lossy"}', values: '1x70'}
+      - {series: 'cyborg_nvme_devices{instance="lossy",state="new"}', values: '1x70'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="CyborgDriveNeedsOperator",alertstate="firing"})', eval_time: 65m, exp_samples: [{labels: '{}', value: 2}]}
+
+  # A refused start that a problem explains fires no second alert, even after the problem has ended.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_api_requests_total{method="GET",resource="accelerator_requests",code="409"}', values: '0x5 1x85'}
+      - {series: 'cyborg_fleet_problems{code="address_changed",severity="critical"}', values: '1x15 0x75'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS[2h])', eval_time: 90m, exp_samples: []}
+
+  # A refusal by Placement does not hide an orphan that withholds a unit.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_problem{host="a",code="placement_refused",severity="warning"}', values: '1x40'}
+      - {series: 'cyborg_problem{host="b",code="withheld",severity="warning"}', values: '1x40'}
+      - {series: 'cyborg_arq_orphaned', values: '2x40'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 35m, exp_samples: [{labels: '{}', value: 2}]}

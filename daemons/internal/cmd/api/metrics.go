@@ -62,6 +62,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	for _, e := range []api.Event{api.RowLeftOut, api.ManagedUnseen, api.ListAborted} {
 		m.events.WithLabelValues(string(e)) // export zero, so that alerts see the first increase
 	}
+	m.requests.WithLabelValues(http.MethodGet, "accelerator_requests", strconv.Itoa(http.StatusConflict)) // likewise, for refused starts
 	registry.MustRegister(m.requests, m.seconds, m.events)
 	return m
 }

@@ -68,8 +68,10 @@ func (m *metrics) declareGauges() {
 	m.units.declare("cyborg_schedulable_units", "Units that are free according to the database, by resource class"+countsAll, "resource_class")
 	m.units.declare("cyborg_model_units", "Units by model, resource class and state"+countsAll, "model", "resource_class", "state")
 	m.units.declare("cyborg_project_units", "Used units by project, model and resource class, if [conductor] project_metrics is set"+countsAll, "project_id", "model", "resource_class")
-	m.units.declare("cyborg_card_problem", "1 for each problem of a card, up to 1,000 of a kind; health is lost, faulty or degraded. A lost card has only one.",
-		"host", "address", "health", "problem")
+	m.units.declare("cyborg_card_problem", "1 for each problem of a card; health is lost, faulty or degraded. "+
+		"Above 1,000 of one kind, a series without a host counts the rest.", "host", "address", "health", "problem")
+	m.units.declare("cyborg_card_problem_secondary", "1 for each series of cyborg_card_problem whose cause has another series or alert.",
+		"host", "address", "problem")
 	m.units.declare("cyborg_problem", "1 for each root cause. More than 100 of one code and severity form one series without a host, which counts them.",
 		"host", "address", "type", "code", "severity")
 	m.units.declare("cyborg_fleet_problems", "Root causes by code and severity"+countsAll, "code", "severity")
@@ -148,9 +150,8 @@ func (m *metrics) exportUnits(ctx context.Context, read func(context.Context) (*
 			add("cyborg_units", c.Unschedulable, c.Class, "unschedulable")
 		}
 		m.addModelUnits(add, o)
-		causes := o.Causes()
-		addProblems(add, causes)
-		addCardProblems(add, causes)
+		addProblems(add, o.Causes())
+		addCardProblems(add, o.Problems())
 	})
 	return nil
 }

@@ -65,17 +65,43 @@ func (places problemPlaces) selectSeries() map[problemPlace]int {
 	return series
 }
 
-func addCardProblems(add addSample, causes []fleet.Problem) {
-	type series struct{ host, address, code string }
-	isAdded := map[series]bool{} // a repeated series would fail the whole scrape
-	counts := map[fleet.Code]int{}
-	for _, p := range causes {
-		key := series{p.Host, p.Address, string(p.Code)}
-		if p.Code.Health() == "" || isAdded[key] || counts[p.Code] == maxCardProblemSeries {
-			continue
+// cardSeries is one series of cyborg_card_problem.
+type cardSeries struct {
+	host, address string
+	code          fleet.Code
+}
+
+// addCardProblems exports effects as well as causes, because operators' own rules rely on them. The sum of a code is always exact.
+func addCardProblems(add addSample, problems []fleet.Problem) {
+	problems = slices.DeleteFunc(slices.Clone(problems), func(p fleet.Problem) bool { return p.Code.Health() == "" })
+	byCode := map[fleet.Code][]cardSeries{}
+	isSecondary := map[cardSeries]bool{}
+	list := func(p fleet.Problem, secondary bool) {
+		series := cardSeries{p.Host, p.Address, p.Code}
+		if _, isListed := isSecondary[series]; !isListed { // a repeated series would fail the whole scrape
+			isSecondary[series] = secondary
+			byCode[p.Code] = append(byCode[p.Code], series)
 		}
-		isAdded[key] = true
-		counts[p.Code]++
-		add("cyborg_card_problem", 1, p.Host, p.Address, string(p.Code.Health()), string(p.Code))
+	}
+	// The series that raise alerts come first, so that the limit drops them last.
+	for _, group := range fleet.GroupByCause(fleet.SelectCauses(problems)) {
+		list(group[0], false)
+	}
+	for _, p := range problems {
+		list(p, true)
+	}
+	for code, all := range byCode {
+		named := all
+		if len(all) > maxCardProblemSeries {
+			// The rest is at least 2, so rules that compare with 1 do not take it for a card.
+			named = all[:maxCardProblemSeries-1]
+			add("cyborg_card_problem", len(all)-len(named), "", "", string(code.Health()), string(code))
+		}
+		for _, series := range named {
+			add("cyborg_card_problem", 1, series.host, series.address, string(code.Health()), string(code))
+			if isSecondary[series] {
+				add("cyborg_card_problem_secondary", 1, series.host, series.address, string(code))
+			}
+		}
 	}
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -31,7 +33,7 @@ type scrape map[string]float64
 // scrapeServices omits timestamps, because promtool has its own clock.
 func (w *world) scrapeServices() scrape {
 	values := scrape{}
-	for instance, registry := range map[string]*prometheus.Registry{"conductor": w.Conductor.Metrics, "agent": w.agentMetrics} {
+	for instance, registry := range map[string]*prometheus.Registry{"conductor": w.Conductor.Metrics, "agent": w.agentMetrics, "api": w.API.Metrics} {
 		if registry == nil {
 			continue
 		}
@@ -144,8 +146,7 @@ func TestEachCausePagesOnceUntilItsRemedyEndsItIntegration(t *testing.T) {
 				if len(urgent) == 0 { // only the agent knows a drive that it has not admitted
 					urgent = selectUrgent(w.ListProblems())
 				}
-				isNotice := s.codes == string(fleet.CodeGuest) || s.codes == string(fleet.CodeMismatch)
-				if len(urgent) != w.faults && !isNotice {
+				if len(urgent) != w.faults {
 					t.Errorf("health prints:\n%s\nwant %d problems", w.Manage("health", "--all").Stdout, w.faults)
 				}
 				want := map[alertClass]int{}
@@ -178,6 +179,27 @@ func TestSilentFleetPagesOnceIntegration(t *testing.T) {
 		w.Pass(7 * time.Minute)
 		w.wantHealth(3, "CRITICAL report_overdue")
 		w.wantLastingAlerts(map[alertClass]int{{"CyborgHostsLate", fleet.SeverityCritical}: 1})
+	})
+}
+
+// Placement agrees with the ARQs, so only Nova's answer shows the fault.
+func TestStartThatIsRefusedOnNovasEvidencePagesIntegration(t *testing.T) {
+	exportMetrics := func(d *controlplane.Dependencies) { apicmd.Observe(d.API, d.Metrics, d.Logger) }
+	testcloud.Run(t, testcloud.Options{API: testcloud.ProcessOptions{Adjust: exportMetrics}}, func(c *testcloud.Cloud) {
+		w := newWorld(c)
+		w.addHost(describeGPUs(""))
+		s := w.bootOnFirst()
+		s.RunOn(w.AddHost("cn2", describeGPUs("")))
+		before := w.scrapeServices()
+		if _, err := s.Start(); err == nil {
+			t.Fatal("the server starts on another host")
+		}
+		scrapes := append([]scrape{before}, slices.Repeat([]scrape{w.scrapeServices()}, 8)...)
+		w.wantAlerts(scrapes, 5*time.Minute, map[alertClass]int{{"CyborgStartRefused", fleet.SeverityWarning}: 1})
+		if out := w.Manage("audit").Stdout; !strings.Contains(out, "arq restore "+s.ID) {
+			t.Errorf("audit, which the alert recommends, prints:\n%s\nwant the remedy for the server", out)
+		}
+		s.RunOn(w.host)
 	})
 }
 

@@ -43,10 +43,11 @@ var hardwareScenarios = []scenario{
 		w.writeAttribute(vgpu, "nvidia/current_vgpu_type", "0")
 		w.allow(remedy.ConfigureHost, func() { w.writeAttribute(vgpu, "nvidia/current_vgpu_type", "558") })
 	}},
-	{"IOMMU is enabled", "no_iommu", func(w *world) {
-		w.addHost(testcloud.Hardware{Devices: gpuBehindPort, Config: selectGPUs(""), Files: recorded.Tree{"kernel/iommu_groups": {Dir: true}}})
+	{"IOMMU is enabled for two cards", "no_iommu", func(w *world) {
+		cards := gpuBehindPort + second + "  10de  7f01  0302  nvidia  0\n"
+		w.addHost(testcloud.Hardware{Devices: cards, Config: selectGPUs(""), Files: recorded.Tree{"kernel/iommu_groups": {Dir: true}}})
 		w.allow(remedy.ConfigureHost, func() { w.Must(os.Mkdir(filepath.Join(w.host.Sysfs, "kernel/iommu_groups/0"), 0o750)) })
-		w.expectFree(first)
+		w.expectFree(first, second)
 	}},
 	{"deselected card is selected again", "missing_but_held", func(w *world) {
 		w.addHost(describeGPUs(""))

@@ -1,6 +1,7 @@
 package remedies_test
 
 import (
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -83,6 +84,13 @@ var identityScenarios = []scenario{
 		w.Exec("UPDATE go_cyborg_hardware SET status = '{', has_unusable = TRUE")
 		w.faults = 2 // the stopped agent also makes the host stale
 		w.allow(remedy.StartAgent, w.host.StartAgent)
+	}},
+	{"allocation follows its card", "placement_refused", func(w *world) {
+		w.addHost(describeGPUs(""))
+		w.expectStart(w.Boot(w.host.Provider(first)), second)
+		w.PlacementAPI.SetFault(testcloud.OnPath("/reshaper", http.StatusForbidden))
+		w.shiftBuses()
+		w.allow(remedy.RestoreService, func() { w.PlacementAPI.SetFault(nil) })
 	}},
 	{"copy is stopped", "machine_refused", func(w *world) { w.addNamesakes("x", "y") }},
 	{"name is handed over", "name_disputed", func(w *world) { w.addNamesakes("", "") }},
