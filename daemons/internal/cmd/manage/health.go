@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ func (t Tool) healthCommand() cli.Command {
 	return cli.Command{
 		Use: "health", Short: "List what is wrong, worst first, with the affected servers and the next step",
 		Long: "Shows each cause once. The verdict comes from the database; audit also checks Placement and Nova, and host show asks the agent.\n" +
-			"The exit code is 3 if a problem needs an operator. JSON lists all causes.",
+			"The exit code is 3 if a problem needs an operator, and otherwise 1 if tables are missing. JSON lists all causes.",
 		Example: Program + " health",
 		Flags: append(cli.OutputFlags(), cli.StringFlag("host HOST", "show only the problems of this host"),
 			cli.BoolFlag("all", "show more than ten problems of a kind, and those that raise no alert")),
@@ -27,11 +28,12 @@ func (t Tool) healthCommand() cli.Command {
 
 // healthReport is the result of "health".
 type healthReport struct {
-	IsHealthy bool            `json:"healthy"`
-	Hosts     int             `json:"hosts"`
-	Problems  []fleet.Problem `json:"problems"`
-	Missing   []fleet.Gap     `json:"missing"`
-	Names     names.Known     `json:"names"` // for the problems that the text shows
+	IsHealthy  bool            `json:"healthy"`
+	Hosts      int             `json:"hosts"`
+	Problems   []fleet.Problem `json:"problems"`
+	Missing    []fleet.Gap     `json:"missing"`
+	NotChecked []string        `json:"not_checked"`
+	Names      names.Known     `json:"names"` // for the problems that the text shows
 
 	shown   [][]fleet.Problem  // the groups that the text shows
 	omitted map[fleet.Code]int // the number of other groups
@@ -46,7 +48,9 @@ func (s *session) showHealth(ctx context.Context) error {
 		o.Hosts = slices.DeleteFunc(o.Hosts, func(h fleet.Host) bool { return !strings.EqualFold(h.Name, name) })
 	}
 	r := healthReport{Hosts: len(o.Hosts), Problems: append([]fleet.Problem{}, o.Causes()...), Missing: o.Missing}
-	r.IsHealthy = !slices.ContainsFunc(r.Problems, fleet.Problem.NeedsOperator)
+	r.NotChecked = []string{"Placement and Nova (" + Program + " audit)", "drives that an agent refuses (" + Program + " host show HOST)"}
+	needsOperator := slices.ContainsFunc(r.Problems, fleet.Problem.NeedsOperator)
+	r.IsHealthy = !needsOperator && len(r.Missing) == 0
 	r.shown, r.omitted = selectShownProblems(r.Problems, s.Bool("all"))
 	servers, projects := r.listDisplayedIDs()
 	r.Names = s.lookUpNames(ctx, servers, projects)
@@ -56,10 +60,15 @@ func (s *session) showHealth(ctx context.Context) error {
 		err = r.writeText(s.Stdout)
 		s.warnOfNovaCommands(slices.Concat(r.shown...))
 	}
-	if err == nil && !r.IsHealthy {
+	switch {
+	case err != nil:
+		return err
+	case needsOperator:
 		return cli.Exit(exitFindings)
+	case len(r.Missing) > 0:
+		return errors.New("the check is incomplete; run cyborg-dbsync upgrade")
 	}
-	return err
+	return nil
 }
 
 func (r healthReport) listDisplayedIDs() (servers, projects []string) {

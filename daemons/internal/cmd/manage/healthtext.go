@@ -28,7 +28,7 @@ func (r healthReport) writeText(w io.Writer) error {
 	if len(omitted) > 0 {
 		fmt.Fprintln(&b, "Not shown without --all:", cli.Printable(strings.Join(omitted, ", ")))
 	}
-	fmt.Fprintf(&b, "Not checked: Placement and Nova (%s audit), and drives that an agent refuses (%[1]s host show HOST)\n", Program)
+	fmt.Fprintln(&b, "Not checked:", strings.Join(r.NotChecked, ", and "))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -105,6 +105,9 @@ func (r healthReport) summarize() string {
 			problems++
 			hosts[group[0].Host] = true
 		}
+	}
+	if problems == 0 && len(r.Missing) > 0 {
+		return "Unknown: the database lacks tables in which problems are recorded"
 	}
 	if problems == 0 {
 		return "No problem needs an operator on " + formatQuantity(r.Hosts, "host")

@@ -39,6 +39,7 @@ func TestHealthOfAFailedFleetIsShortAndCostsOneOverview(t *testing.T) {
 		want, _ := w.countStatements("host", "list")
 		w.storeFailingHosts(10_000)
 		got, shown := w.countStatements("health")
+		t.Logf("health runs %d statements for 10,000 hosts, and host list runs %d for one", got, want)
 		if got != want || got == 0 {
 			t.Errorf("health runs %d statements, want the %d of an overview", got, want)
 		}

@@ -150,3 +150,12 @@ func TestTwoConductorsRecordOnlyAProblemThatLasts(t *testing.T) {
 		wantEvents(store.EventProblemStarted, store.EventProblemEnded)
 	})
 }
+
+func TestDatabaseThatCannotRecordProblemsIsNotCalledHealthy(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{WithoutExtensions: true}, func(c *testcloud.Cloud) {
+		newWorld(c).wantHealth(1, "Unknown: ")
+		if out := c.Manage("health", "--json").Stdout; !strings.Contains(out, `"healthy": false`) {
+			t.Errorf("health prints %s, want it not to be healthy", out)
+		}
+	})
+}
