@@ -91,7 +91,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return staleReason(b.Host)
 	case reconcile.CauseDisabled:
 		r.Detail = strings.TrimSuffix("the device is disabled: "+b.DisableReasons[b.UUID], ": ")
-		r.Ways = remedy.Only(remedy.Manage("device", "enable", b.UUID))
+		r.Ways = remedy.Only(remedy.Manage("device", "enable", b.UUID).WithNote("once the maintenance is over"))
 	case reconcile.CauseNoVFIODriver, reconcile.CauseNoVGPUType, reconcile.CauseBridge, reconcile.CauseNoIOMMU, reconcile.CauseAddressChanged:
 		return b.describeUnusable(c, cause)
 	case reconcile.CauseEraseFailed:
@@ -123,8 +123,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 			r.Detail = "conflicts with " + cause.Blocker.String()
 		}
 	case reconcile.CauseGuest:
-		b.guests = appendDistinct(b.guests, cause.Blocker.Instance)
-		return guestReason(cause.Blocker, b.host.Hardware.IsUncertainGuest(cause.Blocker.Instance))
+		return b.describeGuest(cause.Blocker)
 	case reconcile.CauseOrphan:
 		r.Detail = "an ARQ holds a unit that Placement does not allocate to its instance"
 		r.Ways = adviseOnOrphan(b.Holders, b.Type == arq.DeviceTypeNVMe)
@@ -139,6 +138,17 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		r.Detail = "see the manual"
 	}
 	return newReason(r.Code, r.Detail, r.Ways)
+}
+
+// describeGuest also adds the guest to those of the device.
+func (b *deviceBuilder) describeGuest(guest *reconcile.Blocker) Reason {
+	b.guests = appendDistinct(b.guests, guest.Instance)
+	r := guestReason(guest, b.host.Hardware.IsUncertainGuest(guest.Instance))
+	if !slices.Contains(b.findOwnSite().listServers(b.host.Devices, isAnyHandle), guest.Instance) {
+		return r
+	}
+	rewrite := actOnServers([]string{guest.Instance}, "reboot", "--hard").WithNote("to rewrite its definition")
+	return newReason(r.Code, r.Detail, slices.Insert(r.Ways, 0, remedy.NewWay(remedy.ServerHasReplacement, rewrite)))
 }
 
 func (b *deviceBuilder) describeOperation(cause reconcile.Cause) Reason {
@@ -174,7 +184,7 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	case code == reconcile.CauseOperationUnknown:
 		return newReason(CodeOperationUnknown, "the agent has stopped confirming the erase", b.findOwnSite().adviseOnIdleCleanup())
 	case b.Erase.Waiting != "":
-		return newReason(CodeEraseWaiting, "the erase is delayed: "+b.Erase.Waiting, b.findOwnSite().adviseOnWait(b.findWait()))
+		return newReason(CodeEraseWaiting, describeWait(b.Erase.Waiting), b.findOwnSite().adviseOnWait(b.findWait()))
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}
 }

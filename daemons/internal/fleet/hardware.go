@@ -167,7 +167,12 @@ func describeDamage(host, address string) Reason {
 
 func (s *snapshot) describeMismatch(h *store.Host, m *hardware.Mismatch) Reason {
 	held := cmp.Or(m.Predecessor, &m.Address)
-	return newReason(Code(reconcile.CauseAddressChanged), m.Detail, s.findSite(h, held.String()).adviseOnMismatch(m))
+	at := s.findSite(h, held.String())
+	detail := m.Detail
+	if m.Kind == hardware.Uncleaned && len(at.listHolders()) > 0 {
+		detail += "; it may hold someone else's data, and Cyborg cleans no card while a server holds it"
+	}
+	return newReason(Code(reconcile.CauseAddressChanged), detail, at.adviseOnMismatch(m))
 }
 
 func describeFinding(host string, f hardware.Finding) Reason {

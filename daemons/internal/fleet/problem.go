@@ -52,9 +52,17 @@ func (p Problem) Explains(other Problem) bool {
 	if p.Address == "" || p.Address == other.Address || p.Address == other.Card {
 		return true
 	}
+	if p.needsIdentification() && other.needsIdentification() { // the other device may be the unidentified one
+		return true
+	}
 	sharesDevice := slices.ContainsFunc(p.Devices, func(id string) bool { return slices.Contains(other.Devices, id) })
 	isOfOtherMember := other.Code.Kind().isOfOneCard && !strings.Contains(p.Remedy, other.Remedy)
 	return sharesDevice && !isOfOtherMember
+}
+
+// needsIdentification reports whether the remedy is the one command that locates all unidentified devices of the host.
+func (p Problem) needsIdentification() bool {
+	return slices.ContainsFunc(p.Ways, func(w remedy.Way) bool { return w.Steps[0].Task == remedy.LocateDevices })
 }
 
 // compareUrgency puts the worse problem first.
@@ -121,6 +129,9 @@ func GroupByRemedy(problems []Problem) [][]Problem {
 func (p Problem) describeAction() string {
 	if len(p.Ways) == 0 {
 		return ""
+	}
+	if p.needsIdentification() {
+		return string(remedy.LocateDevices)
 	}
 	if first := p.Ways[0].Steps[0]; first.Task == remedy.CorrectRule || first.Task == remedy.StopAgent {
 		return first.Text

@@ -93,7 +93,8 @@ func (s site) adviseOnKeptData(cause waitCause) (ways remedy.Ways) {
 		ways = append(ways, retirement)
 	}
 	if cause.allowsRestoring() {
-		ways = append(ways, remedy.NewWay(remedy.ServerIsOnHost, remedy.Manage("arq", "restore", server)))
+		restore := remedy.Manage("arq", "restore", server).WithNote("unless the server has received another device in its place")
+		ways = append(ways, remedy.NewWay(remedy.ServerIsOnHost, restore))
 	}
 	if cause.isAnyOf(erasepolicy.WaitForDriveAllocation, erasepolicy.WaitForAllocations) {
 		release := remedy.NewWay(remedy.ServerIsGone, remedy.Run("openstack", "resource", "provider", "allocation", "delete", server))

@@ -16,7 +16,7 @@ func (s site) actOnDevice(verb string, flags ...string) remedy.Step {
 func (s site) adviseOnAbsence() remedy.Ways {
 	restore := "put the device back, or restore the rule that selected it"
 	if len(s.listLostCards()) > 0 {
-		restore = "reseat the device or put it back, and reboot the host if it does not answer"
+		restore = "reseat the device or put it back, and reboot the host if the device stays lost (stop the host's servers before a reboot or power-off)"
 	}
 	ways := remedy.Only(remedy.Do(remedy.RestoreDevice, restore))
 	if len(s.listHolders()) > 0 {

@@ -10,7 +10,9 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // lookupTimeout is short, because a remedy can state as a condition what Nova has not answered.
@@ -76,14 +78,19 @@ func (s site) adviseReplacement() remedy.Ways {
 	var steps []remedy.Step
 	isStopped := func(id string) bool { return s.servers[id].Status == "SHUTOFF" || s.servers[id].Status == "ERROR" }
 	if running := slices.DeleteFunc(slices.Clone(holders), isStopped); len(running) > 0 {
-		steps = append(steps, actOnServers(running, "stop").WithNote("unless it is stopped"))
+		steps = append(steps, actOnServers(running, "stop").WithNote("if it is running"))
 	}
 	replace := s.actOnDevice("replace")
 	if s.isDrive() {
 		replace = replace.WithNote("to give the server an empty drive in its place")
 	}
-	if isUnfinished := len(s.host.Hardware.ListPromises(&s.devices[0])) > 0; !isUnfinished {
-		const fit = "fit a new device in its slot or one that no device lists, and wait for a report, unless the host has an unused one of this kind"
+	isUnfinished := len(s.host.Hardware.ListPromises(&s.devices[0])) > 0
+	switch {
+	case isUnfinished:
+	case s.hasNewCard():
+		replace = replace.WithNote("to give the server an unused device, or else the new card after its cleanup")
+	default:
+		const fit = "if the host has no unused device of this kind, fit one (not in another missing device's slot) and wait for the agent's report"
 		steps = append(steps, remedy.Do(remedy.ProvideSpare, fit))
 		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
 	}
@@ -92,6 +99,15 @@ func (s site) adviseReplacement() remedy.Ways {
 		steps = append(steps, actOnServers([]string{id}, "reboot", "--hard"))
 	}
 	return remedy.Only(steps...)
+}
+
+// hasNewCard reports whether the only obstacle is that a replacement card has not been cleaned.
+func (s site) hasNewCard() bool {
+	m := s.host.Hardware.FindMismatch(s.listFunctions()...)
+	isFaulty := slices.ContainsFunc(s.host.State.Report.Problems, func(p reconcile.Problem) bool {
+		return p.Reason == reconcile.ReasonFaulty && AddressOf(p.Device) == s.address
+	})
+	return m != nil && m.Kind == hardware.Uncleaned && !s.isAbsent() && !isFaulty
 }
 
 // adviseLeaving returns the ways in which the holders give up all their devices.

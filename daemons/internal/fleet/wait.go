@@ -40,6 +40,17 @@ func parseWait(text string) waitCause {
 	return cause
 }
 
+// describeWait turns a stored text into the detail of a problem, which is shown together with its remedy.
+func describeWait(text string) string {
+	if !strings.HasPrefix(text, "erase is waiting") {
+		return "the erase is delayed: " + text
+	}
+	if parseWait(text).isAnyOf(erasepolicy.WaitForIdentity, erasepolicy.WaitForInspection) { // their advice only refers to that remedy
+		text = erasepolicy.OmitRemedy(text)
+	}
+	return "the " + text
+}
+
 // findWait returns the zero value if no cleanup is delayed.
 func (d *Device) findWait() waitCause {
 	if d.Erase == nil {

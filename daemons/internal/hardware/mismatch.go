@@ -128,13 +128,33 @@ func newUnidentified(r *Registration, match pci.Match, isOutdated bool) Mismatch
 		candidates[i] = Address(a)
 		texts[i] = a.String()
 	}
+	subject := r.Entry
+	subject.Slot = "" // its former name may now be that of another card's slot
 	detail := fmt.Sprintf("the PCI addresses or slot names have changed, and no serial number or slot shows whether %s is now at %s",
-		r.describe(), strings.Join(texts, " or "))
+		subject.describe(), strings.Join(texts, " or ")) + r.describeFormerPlace()
 	if isOutdated {
 		detail = fmt.Sprintf("the PCI addresses changed under an earlier release or while serial numbers were unreadable, "+
 			"so the device stored for %s may now be %s", r.describe(), strings.Join(texts, " or "))
 	}
 	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
+}
+
+// describeFormerPlace returns a clause with what the stored address does not show, or "".
+func (r *Registration) describeFormerPlace() string {
+	var facts []string
+	if isParked := r.SeenAt != nil && r.SeenAt.Domain < r.Address.Domain; isParked {
+		facts = append(facts, "the address "+r.SeenAt.String())
+	}
+	if isBehindPort := strings.Count(r.Path, "/") > 1; isBehindPort {
+		facts = append(facts, "the path "+r.Path)
+	}
+	if slot, _, _ := strings.Cut(r.Slot, "/"); slot != "" {
+		facts = append(facts, "the slot name "+slot+", which may now be another card's")
+	}
+	if len(facts) == 0 {
+		return ""
+	}
+	return "; before the change it had " + strings.Join(facts, " and ")
 }
 
 func newFunctionOfUnidentified(r *Registration) Mismatch {

@@ -78,7 +78,7 @@ func (s Step) String() string {
 	}
 	text := strings.TrimSpace("run `" + strings.Join(words, " ") + "` " + s.Text)
 	if s.MayBeNeedless {
-		text += " unless the device's problems have ended"
+		text = "if the device still has a problem, " + text
 	}
 	return text
 }

@@ -49,11 +49,12 @@ const (
 
 // The conditions about servers.
 const (
-	ServerIsOnHost     Condition = "Nova shows the server on this host"
-	ServerIsGone       Condition = "the server no longer exists"
-	ServerIsNotInError Condition = "Nova shows the server as ACTIVE or SHUTOFF"
-	ServerIsExpendable Condition = "the server is no longer needed"
-	GuestIsUnwanted    Condition = "the guest is unwanted"
+	ServerIsOnHost       Condition = "Nova shows the server on this host"
+	ServerHasReplacement Condition = "you have just replaced this device of the server"
+	ServerIsGone         Condition = "the server no longer exists"
+	ServerIsNotInError   Condition = "Nova shows the server as ACTIVE or SHUTOFF"
+	ServerIsExpendable   Condition = "the server is no longer needed"
+	GuestIsUnwanted      Condition = "the guest is unwanted"
 )
 
 // The conditions about hosts.

@@ -31,7 +31,7 @@ const programHelp = "Start with health, which lists what is wrong and what to do
 	"Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
 	"ARQ and HANDLE are UUIDs. SERVER and INSTANCE are the name or UUID of a server.\n" +
 	"History, erase records, drains and most audited commands need the extension tables, which cyborg-dbsync upgrade creates.\n" +
-	"Exits with code 0 on success, 1 on failure and 2 on a usage error."
+	"Exits with code 0 on success, 1 on failure and 2 on a usage error; health and audit exit with 3 if they find a problem."
 
 // Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.
 func (t Tool) Main(ctx context.Context, v service.Invocation) int {

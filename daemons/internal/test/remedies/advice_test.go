@@ -89,3 +89,21 @@ func TestDeletedHolderIsOfferedNoReplacement(t *testing.T) {
 		w.settle()
 	})
 }
+
+func TestReplacedCardNeedsNoFurtherHardwareAndEndsWithAReboot(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(describeGPUs(withCleanup))
+		s := w.bootOnFirst()
+		w.refit("card1", "new")
+		w.settle()
+		w.wantShown("fit one", false)
+		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
+			t.Fatalf("device replace: %+v, want success", out)
+		}
+		w.settle()
+		w.wantHealth(0)
+		w.confirm(remedy.ServerHasReplacement)
+		w.FollowRemedies(w.operator)
+	})
+}

@@ -157,7 +157,7 @@ func TestEachCausePagesOnceUntilItsRemedyEndsItIntegration(t *testing.T) {
 					w.wantLastingAlerts(want)
 				}
 
-				w.operator.Accepts = func(p fleet.Problem, _ remedy.Way) bool { return p.CausedBy == "" }
+				w.operator.Accepts = func(p fleet.Problem, way remedy.Way) bool { return p.CausedBy == "" && w.isAcceptable(way) }
 				w.FollowRemedies(w.operator)
 				w.settle()
 				w.wantLastingAlerts(nil)

@@ -21,8 +21,10 @@ func (w *world) storeFailingHosts(n int) {
 
 func (w *world) countStatements(args ...string) (statements int, stdout string) {
 	tool := w.Tool()
-	tool.DatabaseFault = func(store.Point) error {
-		statements++
+	tool.DatabaseFault = func(at store.Point) error {
+		if at.SQL != "" {
+			statements++
+		}
 		return nil
 	}
 	var out strings.Builder

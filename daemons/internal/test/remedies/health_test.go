@@ -159,3 +159,22 @@ func TestDatabaseThatCannotRecordProblemsIsNotCalledHealthy(t *testing.T) {
 		}
 	})
 }
+
+func TestCleanupsThatWaitForAnIdentificationAreNoFurtherProblem(t *testing.T) {
+	runWorld(t, func(w *world) {
+		h := describeGPUs(withCleanup)
+		h.Devices = regexp.MustCompile(` slot=.*`).ReplaceAllString(h.Devices, "")
+		w.addHost(h)
+		w.Boot(w.host.Provider(first))
+		w.shiftBuses()
+		w.settle()
+		if _, isWaiting := w.findProblem(fleet.CodeEraseWaiting); !isWaiting {
+			t.Error("no cleanup waits")
+		}
+		w.wantHealth(3, "CRITICAL address_changed", "1 problem on")
+		w.operator.Locates = func(_, stored string) string {
+			return map[string]string{first: second, second: third, third: "0000:4b:00.0"}[stored]
+		}
+		w.FollowRemedies(w.operator)
+	})
+}

@@ -5,24 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/test/manual"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
-
-// openHealthPage follows a page whose commands end with the given exit codes.
-func (w *world) openHealthPage(name string, exitCodes []int, headings ...string) *manual.Page {
-	run := func(args []string) string {
-		out := w.Manage(args[1:]...)
-		if len(exitCodes) == 0 || out.Code != exitCodes[0] {
-			w.Fatalf("%q: %+v, want the first of the exit codes %v", args, out, exitCodes)
-		}
-		exitCodes = exitCodes[1:]
-		return out.Stdout
-	}
-	p := manual.Open(w.T, name, run, headings...)
-	p.Values["compute-1"] = "cn1"
-	return p
-}
 
 func TestHealthPageLeadsFromALostCardToAHealthyFleet(t *testing.T) {
 	runWorld(t, func(w *world) {
@@ -32,7 +16,8 @@ func TestHealthPageLeadsFromALostCardToAHealthyFleet(t *testing.T) {
 		card, _, _ := strings.Cut(w.host.Hardware.Devices, "\n")
 		w.refit(card, "")
 		w.settle()
-		p := w.openHealthPage("health.md", []int{3, 0, 0})
+		p := w.host.OpenPage("health.md")
+		p.Values["compute-1"] = "cn1"
 		p.RunThrough("device show")
 		w.refit("", card)
 		w.Pass(time.Minute)
@@ -44,7 +29,9 @@ func TestMonitoringPageLeadsFromAnAlertToItsRemedy(t *testing.T) {
 	runWorld(t, func(w *world) {
 		w.addSilentHost()
 		w.Pass(5 * time.Minute)
-		w.openHealthPage("monitoring.md", []int{3}, "Respond to an alert").RunRest()
+		p := w.host.OpenPage("monitoring.md", "Respond to an alert")
+		p.Values["compute-1"] = "cn1"
+		p.RunRest()
 		w.host.StartAgent()
 	})
 }

@@ -49,6 +49,12 @@ func (w *world) confirm(facts ...remedy.Condition) { w.facts = append(w.facts, f
 
 func (w *world) allow(task remedy.Task, do func()) { w.tasks[task] = do }
 
+// isAcceptable makes an operator who can clean by hand prefer that to a replacement.
+func (w *world) isAcceptable(way remedy.Way) bool {
+	isReplacement := remedy.Ways{way}.HasCommand("cyborg-manage", "device", "replace")
+	return !isReplacement || w.tasks[remedy.CleanDevice] == nil
+}
+
 func (w *world) settle() { w.Pass(3 * time.Minute) }
 
 func (w *world) findProblem(code fleet.Code) (_ fleet.Problem, isFound bool) {
@@ -72,12 +78,12 @@ func (w *world) resolve(code fleet.Code) {
 	}
 	var checkedAt time.Time
 	remains := true
-	w.operator.Accepts = func(p fleet.Problem, _ remedy.Way) bool {
+	w.operator.Accepts = func(p fleet.Problem, way remedy.Way) bool {
 		if remains && time.Now().After(checkedAt) {
 			_, remains = w.findProblem(code)
 			checkedAt = time.Now()
 		}
-		return p.Code == code || !remains
+		return w.isAcceptable(way) && (p.Code == code || !remains)
 	}
 	if followed := w.FollowRemedies(w.operator); len(followed) == 0 {
 		w.Error("the problem has ended by itself, want it to wait for its remedy")
