@@ -51,7 +51,7 @@ func (c *call) reportFailedPatch(body json.RawMessage, cause error) {
 	ctx := c.request.Context()
 	failure.Cause = escapeForLog(cause.Error())
 	if !c.caller.Service {
-		failure.Log(ctx, c.Log, slog.LevelWarn)
+		failure.Log(ctx, c.Log.With("service_token", false), slog.LevelWarn)
 		return
 	}
 	_, isUnanswered := errors.AsType[*conductorError](cause)

@@ -1,17 +1,20 @@
 package api
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 func TestRefusedBindIsStoredOnlyWithAServiceToken(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	w := newWorld(t, Config{Authenticator: recordedPersonas(nil), Log: slog.New(slog.NewTextHandler(&log, nil))}, policy.Config{})
+	w := newWorld(t, Config{Authenticator: recordedPersonas(nil), Log: slog.New(slog.NewTextHandler(&log, nil))}, policy.Config{EnforceNewDefaults: true})
 	valid := bindBody(w.newRequest(t, "X-Auth-Token", "demo"))
 	for _, tc := range []struct {
 		body     string
@@ -20,6 +23,7 @@ func TestRefusedBindIsStoredOnlyWithAServiceToken(t *testing.T) {
 		isStored bool
 	}{
 		{valid, []string{"X-Auth-Token", "demo"}, 403, false},
+		{valid, []string{"X-Auth-Token", "demo-reader"}, 403, false}, // denied by the policy
 		{strings.Replace(valid, "/hostname", "/host", 1), []string{"X-Auth-Token", "demo", "X-Service-Token", "nova"}, 400, true},
 	} {
 		log.Reset()
@@ -50,5 +54,35 @@ func TestChangesOfADeviceAreAuditedWithTheUser(t *testing.T) {
 		if e.Action+" "+e.Detail != want[i] || e.Subject != recordedDevice || !strings.Contains(e.Actor, "user ") {
 			t.Errorf("entry %+v, want %q for the device, with the user", e, want[i])
 		}
+	}
+}
+
+// fixedProgrammer ends every programming with its error.
+type fixedProgrammer struct{ err error }
+
+func (p *fixedProgrammer) Program(context.Context, store.Deployable, string) error { return p.err }
+
+func TestProgrammingIsAuditedUnlessItIsRefused(t *testing.T) {
+	t.Parallel()
+	const image = "9a17439a-85d0-4c53-a3d3-0f68a2eac896"
+	const body = `[{"op": "replace", "path": "/program", "value": [{"image_uuid": "` + image + `"}]}]`
+	const path = "/v2/deployables/" + recordedDeployable + "/program"
+	programmer := &fixedProgrammer{}
+	w := newWorld(t, Config{Authenticator: recordedPersonas(nil), Programmer: programmer}, policy.Config{})
+	w.must(t, 200, "PATCH", path, body, "X-Auth-Token", "admin")
+	programmer.err = refuse(409, "The deployable is in use.")
+	w.must(t, 409, "PATCH", path, body, "X-Auth-Token", "admin")
+	programmer.err = errors.New("no answer")
+	w.must(t, 500, "PATCH", path, body, "X-Auth-Token", "admin")
+
+	entries, err := w.store.AuditLog(t.Context())
+	if len(entries) != 2 {
+		t.Fatalf("AuditLog() = %+v, %v, want the success and the failure", entries, err)
+	}
+	if e := entries[0]; e.Action != "deployable program" || e.Subject != recordedDevice || e.Detail != "image "+image {
+		t.Errorf("the first entry is %+v, want the device and the image", e)
+	}
+	if e := entries[1]; !strings.HasPrefix(e.Detail, "image "+image+": failed: ") {
+		t.Errorf("the second entry is %+v, want the failure", e)
 	}
 }

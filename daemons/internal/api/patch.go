@@ -52,10 +52,7 @@ func (p Patch) Bind() bool { return len(p.Operations) > 0 && p.Operations[0].Op 
 
 func (c *call) patchRequests() (int, any, error) {
 	denied := c.authorize("cyborg:arq:update")
-	if denied != nil && !c.caller.Service { // a service's body is still read, to report the instance
-		return 0, nil, denied
-	}
-	body, err := c.readJSONBody("patch_list")
+	body, err := c.readJSONBody("patch_list") // also after a denial, to report the instance
 	if err = cmp.Or(denied, err); err == nil {
 		err = c.applyPatches(body)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/client"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -174,6 +175,22 @@ func TestFailedBindIsLoggedOnceAndOutlivesItsARQ(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAbandonedBindIsLoggedOnce(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.report(0, driveCard)
+		server := c.NewServer()
+		server.StoreBinding(c.host.Card(0), testcloud.Project, arq.PinNone) // by a conductor that then stops
+		c.Pass(store.StepExpiry + time.Second)
+		for range 2 {
+			c.Must(c.Conductor.RunJob("resolve-operations"))
+			c.Must(c.Conductor.RunJob("fail-abandoned-binds"))
+		}
+		server.Delete()
+		c.wantOneBindFailure(server, "the conductor that started the bind stopped")
+		c.report(0, driveCard)
+	})
 }
 
 func (c cloud) wantOneBindFailure(server *testcloud.Server, cause string) {
