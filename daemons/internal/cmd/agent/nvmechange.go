@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/internal/dryrun"
 	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // auditLogName is the file in the NVMe state directory that records the commands that change a drive.
@@ -102,6 +103,9 @@ func (t nvmeTool) forceDrive(ctx context.Context) error {
 
 func (t nvmeTool) findNamedDrive() namedDrive {
 	drive := namedDrive{Address: t.Args[0], Serial: t.String("serial")}
+	if address, err := pci.ParseAddress(drive.Address); err == nil { // otherwise the action refuses it
+		drive.Address = address.String()
+	}
 	for _, status := range t.drives.Drives() {
 		if status.Address == drive.Address {
 			drive.Device = status.Device

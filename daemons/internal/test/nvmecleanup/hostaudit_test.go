@@ -35,6 +35,7 @@ func (w *world) wantHostAudit(action, reason string) {
 func TestHostCommandsPreviewReportAndAuditTheirChange(t *testing.T) {
 	t.Parallel()
 	const reason = "ticket \"4711\"\nsecond line"
+	shortAddress := strings.TrimPrefix(slotOne, "0000:") // as lspci prints it
 	failErase := func(w *world) { w.failErase() }
 	for _, tc := range []struct {
 		command    []string
@@ -51,7 +52,7 @@ func TestHostCommandsPreviewReportAndAuditTheirChange(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				run := func(wantCode int, wantOutput string, flags ...string) {
 					w.Helper()
-					w.runOnHost(wantCode, wantOutput, slices.Concat(tc.command, []string{slotOne, "--serial", "S1", "--reason", reason}, flags)...)
+					w.runOnHost(wantCode, wantOutput, slices.Concat(tc.command, []string{shortAddress, "--serial", "S1", "--reason", reason}, flags)...)
 				}
 				tc.prepare(w)
 				w.Host.StopAgent()
