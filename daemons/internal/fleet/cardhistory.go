@@ -29,6 +29,8 @@ type Timeline struct {
 	Events []store.Event `json:"history"` // oldest first
 	// Omitted counts the older binds and successful cleanups that Events lacks.
 	Omitted int `json:"omitted_events"`
+	// Caveat is set if some events may be those of another card.
+	Caveat string `json:"history_caveat,omitempty"`
 }
 
 // Predecessor is a card that was at an address earlier.
@@ -46,10 +48,10 @@ func (v *CardDetails) addHistory(h store.History, q CardQuery, catalog Catalog) 
 	for _, c := range h.Cards {
 		v.Cards = append(v.Cards, describeCard(c, models))
 	}
-	v.Timeline = q.selectEvents(h.Events)
+	v.Timeline = q.buildTimeline(h.Events, h.Cards...)
 	v.Predecessors = []Predecessor{}
 	for _, p := range h.Predecessors {
-		v.Predecessors = append(v.Predecessors, Predecessor{describeCard(p.Card, models), q.selectEvents(p.Events)})
+		v.Predecessors = append(v.Predecessors, Predecessor{describeCard(p.Card, models), q.buildTimeline(p.Events, p.Card)})
 	}
 }
 
@@ -91,8 +93,11 @@ func describeCard(c store.Card, models map[string]string) Card {
 	return card
 }
 
-func (q CardQuery) selectEvents(events []store.Event) Timeline {
+func (q CardQuery) buildTimeline(events []store.Event, cards ...store.Card) Timeline {
 	t := Timeline{Events: []store.Event{}}
+	if slices.ContainsFunc(cards, func(c store.Card) bool { return c.SerialNumber() == "" }) {
+		t.Caveat = "without a serial number, this can include earlier cards of the same model"
+	}
 	routine := 0
 	for _, e := range slices.Backward(events) {
 		isRoutine := e.Kind == store.EventBound || e.Kind == store.EventCleaned

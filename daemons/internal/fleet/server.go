@@ -15,6 +15,14 @@ import (
 // serverTimeout limits each wait of [Reader.Server] for Nova or Placement.
 const serverTimeout = 3 * time.Second
 
+// ServerQuery names a server, and says how to check its start.
+type ServerQuery struct {
+	UUID  string
+	Guard instances.Guard // that of the API
+	// FullCheck gives the guard as much time as it has in the API, instead of [serverTimeout].
+	FullCheck bool
+}
+
 // ServerDetails is what Cyborg knows about a server.
 type ServerDetails struct {
 	UUID    string `json:"instance_uuid"`
@@ -60,9 +68,9 @@ type FormerDevice struct {
 	UUID string `json:"device_uuid"`
 }
 
-// Server returns the details of a server, or a *[NotFoundError] if neither the database nor Nova shows it. The guard is
-// that of the API.
-func (r *Reader) Server(ctx context.Context, id string, guard instances.Guard) (*ServerDetails, error) {
+// Server returns the details of a server, or a *[NotFoundError] if neither the database nor Nova shows it.
+func (r *Reader) Server(ctx context.Context, q ServerQuery) (*ServerDetails, error) {
+	id := q.UUID
 	answer := r.askNova(ctx, id)
 	requests, err := r.Store.Requests(ctx, store.RequestFilter{Instance: id})
 	if err != nil {
@@ -79,21 +87,22 @@ func (r *Reader) Server(ctx context.Context, id string, guard instances.Guard) (
 	if err := r.addServerProblems(ctx, v, answer); err != nil {
 		return nil, err
 	}
-	v.Start = r.checkStart(ctx, guard, v, requests, answer)
+	v.Start = r.checkStart(ctx, q, v, requests, answer)
 	return v, nil
 }
 
 // novaAnswer is the result of [instances.Cloud.LookUp].
 type novaAnswer struct {
 	instances.Lookup
-	err error
+	err    error
+	isLate bool // the view has stopped waiting, but Nova might still have answered the API
 }
 
 func (r *Reader) askNova(ctx context.Context, id string) novaAnswer {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 	found, err := instances.Cloud{Nova: r.Nova}.LookUp(ctx, id)
-	return novaAnswer{found, err}
+	return novaAnswer{Lookup: found, err: err, isLate: ctx.Err() != nil}
 }
 
 func newServerDetails(id string, requests []arq.Request, answer novaAnswer) *ServerDetails {
@@ -131,6 +140,7 @@ func (r *Reader) addServerHistory(ctx context.Context, v *ServerDetails) error {
 	case err != nil:
 		return err
 	case failure != nil:
+		failure.IsSuperseded = failure.IsSuperseded && !v.isStoppedByBind()
 		v.LastBindFailure = failure
 		v.Project = cmp.Or(v.Project, failure.Project)
 	}
@@ -145,6 +155,13 @@ func (r *Reader) addServerHistory(ctx context.Context, v *ServerDetails) error {
 		}
 	}
 	return err
+}
+
+// isStoppedByBind reports whether a failed bind still matters although a later one has succeeded. FPGAs are programmed
+// concurrently, so both binds can be of one build.
+func (v *ServerDetails) isStoppedByBind() bool {
+	hasAbortedBuild := v.Nova != nil && v.Nova.Status == "ERROR" && v.Nova.Host == ""
+	return hasAbortedBuild || slices.ContainsFunc(v.ARQs, func(q ServerARQ) bool { return q.State == arq.BindFailed })
 }
 
 // addServerProblems also completes the ARQs with the models and the health of their devices.
@@ -166,11 +183,29 @@ func (r *Reader) addServerProblems(ctx context.Context, v *ServerDetails, answer
 		for i, q := range v.ARQs {
 			if at := slices.IndexFunc(host.Devices, func(d Device) bool { return d.UUID == q.Device }); at >= 0 {
 				v.ARQs[i].Model = host.Devices[at].Model
-				v.ARQs[i].Health = host.Devices[at].Health
+				v.ARQs[i].Health = host.findUnitHealth(&host.Devices[at], q.Address)
 			}
 		}
 	}
 	return nil
+}
+
+// findUnitHealth returns the health of a device's unit. A set has the health of its worst member, which must not make the other
+// members look broken.
+func (h *Host) findUnitHealth(d *Device, address string) Health {
+	hasHealth := func(member string, health Health) bool {
+		return slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.Address == member && p.Code.Health() == health })
+	}
+	isWorstMember := func(member string) bool { return hasHealth(member, d.Health) }
+	if d.Set == nil || !slices.ContainsFunc(d.Set.Members, isWorstMember) {
+		return d.Health
+	}
+	for _, health := range Healths() {
+		if hasHealth(address, health) {
+			return health
+		}
+	}
+	return ""
 }
 
 // listPlaces returns the hosts and the UUIDs of the devices that the server has, or has just failed to get.

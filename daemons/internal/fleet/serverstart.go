@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
@@ -19,7 +20,7 @@ const (
 	StartAllowed     Verdict = "allowed"
 	StartRefused     Verdict = "refused"      // the API answers 409
 	StartUnverified  Verdict = "unverified"   // the API answers 503
-	StartWaiting     Verdict = "waiting"      // the API answers 423
+	StartWaiting     Verdict = "waiting"      // a bind has not finished
 	StartDeviceFault Verdict = "device_fault" // the API allows the start, but a device is missing or unusable
 	StartNoDevices   Verdict = "no_devices"   // the server has no ARQs
 )
@@ -28,26 +29,39 @@ const (
 type Start struct {
 	Verdict Verdict `json:"verdict"`
 	Detail  string  `json:"detail,omitempty"`
+	// IsProvisional means that the view has not waited for Nova or Placement as long as the API, which may decide otherwise.
+	IsProvisional bool `json:"provisional"`
 	// Ways is empty if nothing is to be done, or if the server's problems have the remedy.
 	Ways remedy.Ways `json:"remedies,omitempty"`
 }
 
 // checkStart runs the check that the API runs when Nova lists a server's ARQs, and explains its result.
-func (r *Reader) checkStart(ctx context.Context, guard instances.Guard, v *ServerDetails, requests []arq.Request, answer novaAnswer) Start {
+func (r *Reader) checkStart(ctx context.Context, q ServerQuery, v *ServerDetails, requests []arq.Request, answer novaAnswer) Start {
 	if len(requests) == 0 {
 		return v.explainLackOfARQs()
-	}
-	if i := slices.IndexFunc(requests, func(q arq.Request) bool { return !q.State.Resolved() }); i >= 0 {
-		return Start{Verdict: StartWaiting, Detail: fmt.Sprintf("ARQ %s is in the state %s", requests[i].UUID, requests[i].State)}
-	}
-	if v.IsNovaDown {
-		guard.Cloud.Nova = unreachableNova{guard.Cloud.Nova, answer.err}
 	}
 	if r.Placement == nil && r.PlacementErr != nil {
 		v.Missing = append(v.Missing, Gap{"Placement", "check that the server is on the host of its devices", r.PlacementErr.Error()})
 	}
-	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	if q.FullCheck {
+		return v.runGuard(ctx, q.Guard, requests)
+	}
+	if v.IsNovaDown {
+		q.Guard.Cloud.Nova = unreachableNova{q.Guard.Cloud.Nova, answer.err}
+	}
+	deadline := time.Now().Add(serverTimeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	start := v.runGuard(ctx, q.Guard, requests)
+	start.IsProvisional = answer.isLate || !time.Now().Before(deadline)
+	if start.IsProvisional {
+		repeat := remedy.Manage("server", "show", v.UUID, "--full-check")
+		start.Ways = remedy.Only(repeat.WithNote("to wait for Nova and Placement as long as the API does"))
+	}
+	return start
+}
+
+func (v *ServerDetails) runGuard(ctx context.Context, guard instances.Guard, requests []arq.Request) Start {
 	decision, _, cause := guard.Check(ctx, v.UUID, requests)
 	return v.explainDecision(decision, cause)
 }
@@ -69,7 +83,7 @@ func (v *ServerDetails) explainDecision(decision arq.AttachDecision, cause error
 		return v.explainAllowedStart()
 	case arq.AttachWrongHost:
 		const detail = "the server is not on the host of its ARQs, which usually follows a failed evacuation"
-		return Start{StartRefused, detail, remedy.Only(v.listRestoreSteps()...)}
+		return Start{Verdict: StartRefused, Detail: detail, Ways: remedy.Only(v.listRestoreSteps()...)}
 	case arq.AttachWrongDevice:
 		start := Start{Verdict: StartRefused, Detail: cause.Error()}
 		if len(v.Problems) == 0 {
@@ -78,11 +92,14 @@ func (v *ServerDetails) explainDecision(decision arq.AttachDecision, cause error
 		return start
 	default:
 		retry := remedy.Do(remedy.RestoreService, "make sure that Nova and Placement answer, and try again")
-		return Start{StartUnverified, cause.Error(), remedy.Only(retry)}
+		return Start{Verdict: StartUnverified, Detail: cause.Error(), Ways: remedy.Only(retry)}
 	}
 }
 
 func (v *ServerDetails) explainAllowedStart() Start {
+	if i := slices.IndexFunc(v.ARQs, func(q ServerARQ) bool { return !q.State.Resolved() }); i >= 0 {
+		return Start{Verdict: StartWaiting, Detail: fmt.Sprintf("ARQ %s is in the state %s", v.ARQs[i].UUID, v.ARQs[i].State)}
+	}
 	for _, q := range v.ARQs {
 		if q.State != arq.Bound {
 			return Start{Verdict: StartDeviceFault, Detail: fmt.Sprintf("ARQ %s is in the state %s, so it provides no device", q.UUID, q.State)}
@@ -109,9 +126,17 @@ func (v *ServerDetails) explainLackOfARQs() Start {
 		start.Ways = remedy.Only(remedy.Do(remedy.RemoveCause, "remove the cause of the failed bind, and create or unshelve the server again"))
 	case hasFailedBuild:
 		start.Detail += ", and no bind is recorded"
-		start.Ways = remedy.Only(remedy.Manage("profile", "explain", v.Nova.Profile).WithNote("to see whether a host has free devices"))
+		start.Ways = v.adviseOnUnrecordedBuild()
 	}
 	return start
+}
+
+// adviseOnUnrecordedBuild must not conclude that Nova has tried no bind, because some failures are only logged.
+func (v *ServerDetails) adviseOnUnrecordedBuild() remedy.Ways {
+	explain := remedy.Manage("profile", "explain", v.Nova.Profile).WithNote("to see whether a host has free devices")
+	search := remedy.Do(remedy.RemoveCause, "search the logs of the APIs and conductors for the server's UUID: "+
+		"a failed bind is not stored if Nova sends no service token, or while the database is down")
+	return remedy.Ways{remedy.NewWay(remedy.Always, explain), remedy.NewWay(remedy.Always, search)}
 }
 
 func (v *ServerDetails) listRestoreSteps() []remedy.Step {

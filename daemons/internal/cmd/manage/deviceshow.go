@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ func (s *session) showDevice(ctx context.Context) error {
 		return err
 	}
 	details, err := s.newFleetReader(ctx).Card(ctx, query)
+	if _, isUnknown := errors.AsType[*fleet.NotFoundError](err); isUnknown && query.Serial != "" {
+		return fmt.Errorf("%w; name a card that is still fitted by its host and PCI address", err)
+	}
 	if err != nil {
 		return adviseListing(err, Program+" device list -o wide")
 	}
@@ -161,6 +165,9 @@ func (v cardView) addTimeline(text *sheet, title string, t fleet.Timeline) {
 	fmt.Fprintf(text, "\n%s\n", cli.Printable(title))
 	if len(t.Events) == 0 {
 		text.WriteString("  nothing is recorded\n")
+	}
+	if t.Caveat != "" {
+		fmt.Fprintf(text, "  (%s)\n", t.Caveat)
 	}
 	if t.Omitted > 0 {
 		fmt.Fprintf(text, "  (older binds and cleanups: %d; --all shows them)\n", t.Omitted)

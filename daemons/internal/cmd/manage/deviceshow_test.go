@@ -69,7 +69,8 @@ func TestDeviceShowGivesAFailedCleanupAndItsOverride(t *testing.T) {
 		c.host.Hardware.Config = selectPCI(`{"vendor_id": "10de", "cleanup_command": ["/bin/false"]}`)
 		c.rebootWith(listCards("first", "second"))
 		out := c.wantInOrder("device show cn1 "+gpu, "slot 1, serial number first", "error", "exit status 1", "remedy:")
-		c.wantOmitted(out, otherGPU)
+		c.wantOmitted(out, otherGPU, "earlier cards")
+		c.run("device show --serial first", 1, "still fitted")
 		c.run("device mark-clean cn1 "+gpu+" --reason ticket-7", 0, "")
 		c.Pass(2 * onePeriod)
 		c.wantInOrder("device show cn1 "+gpu, "free", "cleanup failed", "exit status 1", "device mark-clean by", "ticket-7")
@@ -105,7 +106,7 @@ func TestManyBindsDoNotHideAnOlderAction(t *testing.T) {
 		for range 12 {
 			c.Boot(c.host.Card(0)).Delete()
 		}
-		c.wantInOrder("device show "+card, "slot unknown, serial number unknown", "older binds and cleanups: 2", "fan")
+		c.wantInOrder("device show "+card, "slot unknown, serial number unknown", "earlier cards", "older binds and cleanups: 2", "fan")
 		var short, whole fleet.CardDetails
 		c.ManageJSON(&short, strings.Fields("device show "+card)...)
 		c.ManageJSON(&whole, strings.Fields("device show --all "+card)...)

@@ -34,7 +34,9 @@ func TestUnknownOrAmbiguousNameIsRefused(t *testing.T) {
 		first := c.boot(0).InstanceUUID
 		c.nameServer(first, "twin")
 		c.nameServer(c.boot(1).InstanceUUID, "twin")
-		c.nameServer(c.boot(2).InstanceUUID, first)
+		third := c.boot(2).InstanceUUID
+		c.nameServer(third, first)
+		c.run("server show "+third, 0, third+` (named "`+first)
 		for _, command := range []string{
 			"device list --instance ", "device replace cn1 0000:00:00.0 --server ",
 			"nvme records --instance ", "nvme certificate --instance ", "nvme verify-chain --instance ",

@@ -17,7 +17,9 @@ func (t Tool) serverShowCommand() cli.Command {
 		Use: "show SERVER", Short: "Show a server's devices, why it cannot start, and why its build failed",
 		Long: "SERVER is a name or a UUID. The command runs the check that the API runs before each start. The cause of the last\n" +
 			"failed bind stays available after Nova has deleted the ARQs or the server.",
-		Example: Program + " server show train-7", MinArgs: 1, MaxArgs: 1, Flags: cli.OutputFlags(), Run: t.withStore((*session).showServer),
+		Example: Program + " server show train-7", MinArgs: 1, MaxArgs: 1,
+		Flags: append(cli.OutputFlags(), cli.BoolFlag("full-check", "wait for Nova and Placement as long as the API does")),
+		Run:   t.withStore((*session).showServer),
 	}
 }
 
@@ -36,7 +38,7 @@ func (s *session) showServer(ctx context.Context) error {
 	if err := s.assemble(ctx); err != nil {
 		return err
 	}
-	details, err := reader.Server(ctx, id, s.plane.Guard())
+	details, err := reader.Server(ctx, fleet.ServerQuery{UUID: id, Guard: s.plane.Guard(), FullCheck: s.Bool("full-check")})
 	if err != nil {
 		return adviseListing(err, Program+" arq list")
 	}
@@ -64,16 +66,28 @@ func (v serverView) addSummary(text *sheet) {
 	if v.Nova != nil {
 		text.addField("Nova", describeNovaServer(v.Nova)...)
 	}
-	text.addField("Start", joinNonEmpty(": ", string(v.Start.Verdict), v.Start.Detail))
+	text.addField("Start", describeStart(v.Start))
 	if v.LastBindFailure != nil {
 		text.addField("Bind", describeBindFailure(v.LastBindFailure)...)
 	}
-	text.addField("Next", v.Start.Ways.String())
+	label := "Next"
+	for _, way := range v.Start.Ways {
+		text.addField(label, way.String())
+		label = "Or"
+	}
 	var former []string
 	for _, d := range v.FormerDevices {
 		former = append(former, "device "+d.UUID+" on "+d.Host)
 	}
 	text.addField("Had", former...)
+}
+
+func describeStart(start fleet.Start) string {
+	verdict := string(start.Verdict)
+	if start.IsProvisional {
+		verdict += " (provisional, because a service is slow)"
+	}
+	return joinNonEmpty(": ", verdict, start.Detail)
 }
 
 func describeNovaServer(server *fleet.NovaServer) []string {

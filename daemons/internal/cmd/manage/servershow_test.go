@@ -1,11 +1,13 @@
 package manage_test
 
 import (
+	"net/http"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
@@ -72,7 +74,7 @@ func TestServerShowExplainsAFailedBuild(t *testing.T) {
 			n.Fault = "No valid host was found."
 			n.Flavor.ExtraSpecs = map[string]string{"accel:device_profile": "fpga"}
 		})
-		c.wantInOrder("server show train-9", "No valid host", "cyborg-manage profile explain fpga")
+		c.wantInOrder("server show train-9", "No valid host", "cyborg-manage profile explain fpga", "no service token")
 		if server.Bind(c.host.Card(0)) == nil {
 			c.Fatal("a second server has bound the card")
 		}
@@ -109,5 +111,69 @@ func TestNamesStayOutOfCommandsAndDoNotDelayAView(t *testing.T) {
 		}
 		revive()
 		c.Pass(2 * onePeriod)
+	})
+}
+
+func TestVerdictIsProvisionalIfNovaAnswersOnlyTheAPIInTime(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.report(1)
+		server := c.Boot(c.host.Card(0))
+		show := "server show " + server.ID
+		c.wantOmitted(c.wantInOrder(show, "allowed"), "provisional")
+
+		server.RunOn(c.NewHost("cn2", testcloud.Hardware{}))
+		c.NovaAPI.SetFault(func(r *http.Request) int {
+			select {
+			case <-time.After(5 * time.Second):
+				return 0
+			case <-r.Context().Done():
+				return testcloud.Hang
+			}
+		})
+		if _, err := server.Start(); err == nil {
+			c.Error("the API allows a start on another host")
+		}
+		c.wantInOrder(show, "allowed (provisional", show+" --full-check")
+		c.wantInOrder(show+" --full-check", "refused: ", "arq restore")
+		c.NovaAPI.SetFault(nil)
+		server.RunOn(c.host)
+
+		c.PlacementAPI.SetFault(testcloud.Always(testcloud.Hang))
+		c.wantInOrder(show, "provisional")
+		c.PlacementAPI.SetFault(nil)
+	})
+}
+
+func TestServerShowMarksOnlyTheLostMemberOfASet(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.startCards(cardsAsSet)
+		server := c.Boot(c.host.Set(gpu))
+		revive := c.host.KillCard(otherGPU)
+		c.Pass(2 * onePeriod)
+		want := map[string]fleet.Health{gpu: "", otherGPU: fleet.HealthLost}
+		for _, q := range c.wantVerdict(server, fleet.StartDeviceFault).ARQs {
+			if q.Health != want[q.Address] {
+				c.Errorf("%s has the health %q, want %q", q.Address, q.Health, want[q.Address])
+			}
+		}
+		revive()
+		c.Pass(2 * onePeriod)
+	})
+}
+
+func TestLaterBindOfTheSameBuildDoesNotHideItsFailure(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.report(2)
+		c.boot(0)
+		server := c.NewServer()
+		if server.Bind(c.host.Card(0)) == nil {
+			c.Fatal("a second server has bound the card")
+		}
+		server.StoreBinding(c.host.Card(1), testcloud.Project, arq.PinNone)
+		c.Must(server.DeleteARQs())
+		c.wantInOrder("server show "+server.ID, "a later bind succeeded")
+		c.Nova.Update(server.ID, func(n *testcloud.NovaServer) { n.Status = "ERROR" })
+		c.wantOmitted(c.wantInOrder("server show "+server.ID, "its last bind failed", "remove the cause"), "succeeded")
+		server.Delete()
 	})
 }

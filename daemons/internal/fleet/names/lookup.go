@@ -52,10 +52,16 @@ func formatLabel(name, id string) string {
 	if name == "" {
 		return quote(id)
 	}
+	if idLike.MatchString(name) { // an operator must not copy it in place of the ID
+		return quote(id) + " (named " + strconv.Quote(name) + ")"
+	}
 	return quote(name) + " (" + quote(id) + ")"
 }
 
-var plainName = regexp.MustCompile(`^[\w.-]*$`)
+var (
+	plainName = regexp.MustCompile(`^[\w.-]*$`)
+	idLike    = regexp.MustCompile(`^[[:xdigit:]-]{32,}$`)
+)
 
 // quote keeps a name from controlling the terminal or passing for a part of the view.
 func quote(name string) string {

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/manual"
 )
 
 // startDemoFleet runs "serve --demo" until the test ends, with a configuration that would break it if it were read.
@@ -91,25 +91,19 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	}
 }
 
-// checkManualExamples runs the commands of the manual's page. A line that ends with "..." stands for omitted text.
 func checkManualExamples(t *testing.T, configArgs []string) {
-	page, err := os.ReadFile("../../../../../docs/operator/cards-and-servers.md")
-	examples := regexp.MustCompile("(?s)\n\\$ cyborg-manage (.*?)\n(.*?)\n```").FindAllStringSubmatch(string(page), -1)
-	if err != nil || len(examples) == 0 {
-		t.Fatalf("the page has no examples: %v", err)
-	}
-	// UUIDs, times, the user, and the model, whose name depends on the machine's pci.ids.
-	varying := regexp.MustCompile(`[0-9a-f-]{36}|\d{4}-\d\d-\d\d [\d:]{8}| by [^:\n]+:|\.0 .*, slot`)
-	for _, example := range examples {
-		var out strings.Builder
-		manage.Tool{}.Main(t.Context(), service.Invocation{Args: slices.Concat(configArgs, strings.Fields(example[1])), Stdout: &out, Stderr: &out})
-		got := varying.ReplaceAllString(out.String(), "*")
-		for line := range strings.SplitSeq(varying.ReplaceAllString(example[2], "*"), "\n") {
-			if !strings.Contains(got, strings.TrimSuffix(line, "...")) {
-				t.Errorf("%s: want %q in:\n%s", example[1], line, got)
-			}
+	run := func(args []string) string {
+		var stdout strings.Builder
+		call := service.Invocation{Args: slices.Concat(configArgs, args[1:]), Stdout: &stdout, Stderr: t.Output()}
+		if code := (manage.Tool{}).Main(t.Context(), call); code != 0 {
+			t.Errorf("%q: exit code %d, want 0", args, code)
 		}
+		return stdout.String()
 	}
+	manual.Open(t, "cards-and-servers.md", run).RunRest()
+	history := manual.Open(t, "history.md", run)
+	history.Values["compute-1"] = "gpu-08"
+	history.RunRest()
 }
 
 func TestFleetStopsDespiteAnUnansweredCall(t *testing.T) {
