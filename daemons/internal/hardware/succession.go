@@ -16,6 +16,9 @@ const Promised MismatchKind = "promised"
 // disownedIDs are the IDs of a parked registration whose function belongs to its successor. They match no function.
 const disownedIDs = "of a replaced device"
 
+// IsDisowned reports whether the registration stands only for a parked device, whose hardware has stayed at SeenAt.
+func (r *Registration) IsDisowned() bool { return r.IDs == disownedIDs && r.SeenAt != nil }
+
 // HasNewHardware reports whether the mismatches show other hardware at an address of a device.
 func (s Status) HasNewHardware(d *reconcile.Device) bool {
 	addresses := ListAddresses(d)

@@ -67,6 +67,11 @@ func (e Event) Describe(server string) string {
 	return summary + ": " + e.Detail
 }
 
+// IsMarkClean reports whether an operator has declared a device or a replacement card clean. The two have different actions.
+func (e Event) IsMarkClean() bool {
+	return e.Kind == EventAction && commandOf(e.Code) == commandOf(ActionMarkClean)
+}
+
 // commandOf returns the current name of the command that stores an audited action.
 func commandOf(action string) string {
 	switch action {

@@ -15,12 +15,11 @@ type cardChange struct{ before, after eventSite }
 func (c cardChange) isMove() bool        { return c.before.Card != c.after.Card }
 func (c cardChange) isReplacement() bool { return c.before.label.contradicts(c.after.label) }
 
-func listCardChanges(host string, former hardware.Register, outcome *hardware.Outcome) (changes []cardChange) {
+func listCardChanges(host string, former, next hardware.Register, moves addressMoves) (changes []cardChange) {
 	if len(former.Functions) == 0 {
 		return nil
 	}
-	before, after := newSiteMap(host, former), newSiteMap(host, outcome.Register)
-	moves := newAddressMoves(outcome.Moves)
+	before, after := newSiteMap(host, former), newSiteMap(host, next)
 	for _, f := range former.Functions {
 		from := f.Address.String()
 		if f.Parent != nil || moves.displaces(from) {
@@ -59,14 +58,15 @@ func (m addressMoves) displaces(address string) bool {
 // recordCensus moves a host's events with their cards, and records the moves and replacements of the cards that have a device or
 // a history. The outcome must have been stored. It runs no statement if no card has changed.
 func (t *tx) recordCensus(ctx context.Context, host string, former hardware.Register, outcome *hardware.Outcome) error {
-	changes := listCardChanges(host, former, outcome)
+	moves := newAddressMoves(selectHardwareMoves(outcome))
+	changes := listCardChanges(host, former, outcome.Register, moves)
 	if len(changes) == 0 && len(outcome.Moves) == 0 {
 		return nil
 	}
 	if present, err := t.hasVersion(ctx, eventVersion); !present {
 		return err
 	}
-	hasHistory, err := t.moveEvents(ctx, host, newAddressMoves(outcome.Moves))
+	hasHistory, err := t.moveEvents(ctx, host, moves)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (t *tx) recordCensus(ctx context.Context, host string, former hardware.Regi
 			return err
 		}
 	}
-	return nil
+	return t.recordSuccessions(ctx, sites, outcome.Moves)
 }
 
 // moveEvents gives the events of a host their new addresses, and returns the cards that have events.

@@ -21,6 +21,8 @@ type eventSite struct {
 
 	label     CardLabel
 	hasEraser bool // the device belongs to the NVMe driver, which identifies its drives itself
+	// vacated is set for a device that was parked without its hardware. It is the site of that hardware.
+	vacated *eventSite
 }
 
 // siteMap describes the functions of one host.
@@ -41,6 +43,12 @@ func newSiteMap(host string, register hardware.Register) siteMap {
 // describeFunction returns what the register knows about an address.
 func (m siteMap) describeFunction(address string) eventSite {
 	site := eventSite{Host: m.host, Card: address, Address: address}
+	if m.isDisowned(address) {
+		if place := m.registered[address].SeenAt.String(); !m.isDisowned(place) {
+			site.vacated = new(m.describeFunction(place))
+		}
+		return site
+	}
 	if f := m.registered[address]; f != nil && f.Parent != nil {
 		site.Card = f.Parent.String()
 	}
@@ -48,6 +56,11 @@ func (m siteMap) describeFunction(address string) eventSite {
 		site.label = CardLabel{IDs: card.IDs, Slot: card.Slot, DriveSerial: card.DriveSerial, DSN: card.DSN, Serial: card.Serial}
 	}
 	return site
+}
+
+func (m siteMap) isDisowned(address string) bool {
+	f := m.registered[address]
+	return f != nil && f.IsDisowned()
 }
 
 // find returns the site at an address, with its device if it has one.

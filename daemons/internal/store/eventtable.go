@@ -86,6 +86,7 @@ func fitKey(text string) string {
 // recordEvent stores an event at sites of one host, and deletes the events that it displaces. An event with a UUID is
 // stored only once. The caller must have checked that the table exists.
 func (t *tx) recordEvent(ctx context.Context, e eventRow, sites ...eventSite) error {
+	sites = redirectToHardware(e, sites)
 	if len(sites) == 0 {
 		return nil
 	}
