@@ -32,6 +32,8 @@ type CardDetails struct {
 	Parent string `json:"parent,omitempty"`
 	// Cards has an entry for each member of a set, and for each physical function of a card.
 	Cards []Card `json:"cards"`
+	// CardCaveat is set if Cards may not describe the present hardware.
+	CardCaveat string `json:"card_caveat,omitempty"`
 	// Devices includes those of a card's virtual functions. It is empty for removed hardware.
 	Devices []Device     `json:"devices"`
 	Servers []CardServer `json:"servers"`
@@ -182,6 +184,11 @@ func (at cardPlace) findScope(h *store.Host, record hardware.Record) (scope card
 	return scope
 }
 
+func (scope cardScope) isMisplacedBy(m hardware.Mismatch) bool {
+	isPlaceUnknown := m.Kind == hardware.Unidentified || m.Kind == hardware.Displaced
+	return isPlaceUnknown && slices.Contains(scope.functions, m.Address)
+}
+
 func (s *snapshot) buildCard(at cardPlace, scope cardScope) *CardDetails {
 	v := &CardDetails{
 		Host: at.host, Address: at.address, Parent: scope.parent,
@@ -195,10 +202,13 @@ func (s *snapshot) buildCard(at cardPlace, scope cardScope) *CardDetails {
 		if slices.Contains(scope.devices, d.UUID) {
 			v.Devices = append(v.Devices, d)
 			v.addServers(d)
-			v.addRestrictions(&host, d)
+			v.Restrictions = append(v.Restrictions, host.listRestrictions(d)...)
 		}
 	}
 	v.Problems = append(v.Problems, selectCausesFor(&host, scope.devices, scope.functions)...)
+	if slices.ContainsFunc(s.OnlyHost().Hardware.Mismatches, scope.isMisplacedBy) {
+		v.CardCaveat = "the slot is where the card was last identified; that name may now be another card's"
+	}
 	return v
 }
 
@@ -215,12 +225,14 @@ func (v *CardDetails) addServers(d Device) {
 	}
 }
 
-func (v *CardDetails) addRestrictions(h *Host, d Device) {
+// listRestrictions returns the reasons of a device that are not problems.
+func (h *Host) listRestrictions(d Device) (restrictions []Problem) {
 	for _, reason := range d.Reasons {
 		if !slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.IsSameReason(reason) }) {
-			v.Restrictions = append(v.Restrictions, Problem{Host: h.Name, Address: d.Address, Reason: reason})
+			restrictions = append(restrictions, Problem{Host: h.Name, Address: d.Address, Reason: reason})
 		}
 	}
+	return restrictions
 }
 
 // selectCausesFor returns the causes of the problems that concern the whole host, one of the devices, or one of the functions.

@@ -111,12 +111,26 @@ func (q CardQuery) buildTimeline(events []store.Event, cards ...store.Card) Time
 		}
 	}
 	slices.Reverse(t.Events)
+	omitRepeatedCauses(t.Events)
 	return t
+}
+
+// omitRepeatedCauses clears the detail of a problem that only quotes the last failed cleanup, whose output can be long.
+func omitRepeatedCauses(events []store.Event) {
+	var cause string
+	for i, e := range events {
+		switch {
+		case e.Kind == store.EventCleanupFailed:
+			cause = e.Detail
+		case e.Code == string(CodeEraseFailed) && cause != "" && strings.HasSuffix(e.Detail, cause):
+			events[i].Detail = ""
+		}
+	}
 }
 
 // HasOtherPlaces reports whether a timeline needs to say where each event happened, as for a set or a moved card.
 func (v *CardDetails) HasOtherPlaces(t Timeline) bool {
-	return slices.ContainsFunc(t.Events, func(e store.Event) bool {
+	return len(v.Cards) > 1 || slices.ContainsFunc(t.Events, func(e store.Event) bool {
 		isHere := strings.EqualFold(e.Host, v.Host) && e.Address == v.Address
 		return e.Address != "" && !isHere
 	})

@@ -34,7 +34,11 @@ type ServerDetails struct {
 	FormerDevices []FormerDevice `json:"former_devices"`
 	Start         Start          `json:"start"`
 	// Problems holds the causes that affect the server's devices and their hosts, or else the place of its failed bind.
-	Problems        []Problem          `json:"problems"`
+	Problems []Problem `json:"problems"`
+	// Restrictions holds the other reasons why those devices are unschedulable, such as a drain.
+	Restrictions []Problem `json:"restrictions"`
+	// Overrides holds the action by which an operator has marked a device clean, for each that was not cleaned since.
+	Overrides       []store.Event      `json:"cleanup_overrides"`
 	LastBindFailure *store.BindFailure `json:"last_bind_failure"`
 	Missing         []Gap              `json:"missing"`
 	// IsNovaDown means that further requests would only add to the wait.
@@ -59,6 +63,8 @@ type ServerARQ struct {
 	Address string    `json:"address"`
 	Device  string    `json:"device_uuid"`
 	Model   string    `json:"model"`
+	Slot    string    `json:"slot"`
+	Serial  string    `json:"serial_number"`
 	Health  Health    `json:"health,omitempty"`
 }
 
@@ -87,6 +93,9 @@ func (r *Reader) Server(ctx context.Context, q ServerQuery) (*ServerDetails, err
 	if err := r.addServerProblems(ctx, v, answer); err != nil {
 		return nil, err
 	}
+	if err := r.addServerCards(ctx, v); err != nil {
+		return nil, err
+	}
 	v.Start = r.checkStart(ctx, q, v, requests, answer)
 	return v, nil
 }
@@ -109,6 +118,7 @@ func newServerDetails(id string, requests []arq.Request, answer novaAnswer) *Ser
 	v := &ServerDetails{
 		UUID: id, Project: answer.Server.ProjectID, IsNovaDown: answer.Presence == arq.NovaUnreachable,
 		ARQs: []ServerARQ{}, FormerDevices: []FormerDevice{}, Problems: []Problem{}, Missing: []Gap{},
+		Restrictions: []Problem{}, Overrides: []store.Event{},
 	}
 	switch {
 	case answer.Presence == arq.ServerExists:
@@ -180,6 +190,11 @@ func (r *Reader) addServerProblems(ctx context.Context, v *ServerDetails, answer
 		}
 		host := s.buildHost(s.OnlyHost())
 		v.Problems = append(v.Problems, selectCausesFor(&host, devices, nil)...)
+		for _, d := range host.Devices {
+			if slices.Contains(devices, d.UUID) {
+				v.Restrictions = append(v.Restrictions, host.listRestrictions(d)...)
+			}
+		}
 		for i, q := range v.ARQs {
 			if at := slices.IndexFunc(host.Devices, func(d Device) bool { return d.UUID == q.Device }); at >= 0 {
 				v.ARQs[i].Model = host.Devices[at].Model
@@ -188,6 +203,43 @@ func (r *Reader) addServerProblems(ctx context.Context, v *ServerDetails, answer
 		}
 	}
 	return nil
+}
+
+// addServerCards adds what the histories of the server's devices show.
+func (r *Reader) addServerCards(ctx context.Context, v *ServerDetails) error {
+	cardsOf := map[string][]store.Card{} // by device
+	for i, q := range v.ARQs {
+		if _, isRead := cardsOf[q.Device]; !isRead && q.Device != "" {
+			history, err := r.Store.ReadHistory(ctx, store.HistoryQuery{Device: q.Device})
+			if err != nil {
+				return err
+			}
+			cardsOf[q.Device] = history.Cards
+			if override, isFound := findOverride(history, q.Device); isFound {
+				v.Overrides = append(v.Overrides, override)
+			}
+		}
+		for _, c := range cardsOf[q.Device] {
+			isOnlyCard := len(cardsOf[q.Device]) == 1 // the address of a virtual function differs from its card's
+			if isOnlyCard || c.Address == q.Address {
+				card := describeCard(c, nil)
+				v.ARQs[i].Slot = card.Slot
+				v.ARQs[i].Serial = card.Serial
+			}
+		}
+	}
+	return nil
+}
+
+// findOverride returns the action that has marked a device clean since its last cleanup. A partial history has no cleanups.
+func findOverride(history store.History, device string) (_ store.Event, isFound bool) {
+	for _, e := range slices.Backward(history.Events) {
+		isMark := e.IsMarkClean()
+		if e.Device == device && (isMark || e.Kind == store.EventCleaned) {
+			return e, isMark && !history.IsPartial
+		}
+	}
+	return store.Event{}, false
 }
 
 // findUnitHealth returns the health of a device's unit. A set has the health of its worst member, which must not make the other

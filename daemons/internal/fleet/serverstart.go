@@ -80,6 +80,9 @@ func (n unreachableNova) Server(context.Context, string) (nova.Server, error) {
 func (v *ServerDetails) explainDecision(decision arq.AttachDecision, cause error) Start {
 	switch decision {
 	case arq.AttachAllowed:
+		if cause != nil {
+			v.Missing = append(v.Missing, Gap{"Placement", "check that no card has gone to another server", cause.Error()})
+		}
 		return v.explainAllowedStart()
 	case arq.AttachWrongHost:
 		const detail = "the server is not on the host of its ARQs, which usually follows a failed evacuation"
@@ -105,7 +108,7 @@ func (v *ServerDetails) explainAllowedStart() Start {
 			return Start{Verdict: StartDeviceFault, Detail: fmt.Sprintf("ARQ %s is in the state %s, so it provides no device", q.UUID, q.State)}
 		}
 		if q.Health == HealthLost || q.Health == HealthFaulty {
-			return Start{Verdict: StartDeviceFault, Detail: fmt.Sprintf("the API allows it, but the guest cannot get a %s device", q.Health)}
+			return Start{Verdict: StartDeviceFault, Detail: fmt.Sprintf("a device is %s, so the start fails on the host", q.Health)}
 		}
 	}
 	return Start{Verdict: StartAllowed}

@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 func (t Tool) deviceShowCommand() cli.Command {
@@ -86,6 +87,9 @@ func (v cardView) listDisplayedIDs() (servers, projects []string) {
 	for _, t := range timelines {
 		for _, e := range slices.Backward(t.Events) {
 			servers = append(servers, e.Instance)
+			if e.Kind == store.EventBound {
+				projects = append(projects, e.Project)
+			}
 		}
 	}
 	return servers, projects
@@ -95,6 +99,7 @@ func (v cardView) formatText() string {
 	var text sheet
 	text.addField("Host", v.Host)
 	text.addField("Card", v.describeCards()...)
+	text.addField("Note", v.CardCaveat)
 	if v.Parent != "" {
 		showCard := remedy.Manage("device", "show", v.Host, v.Parent).WithNote("for the whole card")
 		text.addField("VF", v.Address+"; "+showCard.String())
@@ -178,7 +183,15 @@ func (v cardView) addTimeline(text *sheet, title string, t fleet.Timeline) {
 		if hasOtherPlaces {
 			place = fmt.Sprintf("%s %-*s", e.Host, len(v.Address), e.Address)
 		}
-		line := joinNonEmpty("  ", formatUTC(e.Time), place, e.Describe(v.Names.Server(e.Instance)))
+		line := joinNonEmpty("  ", formatUTC(e.Time), place, e.Describe(v.nameHolder(e)))
 		fmt.Fprintf(text, "  %s\n", cli.Printable(line))
 	}
+}
+
+// nameHolder adds the project to a bind, because a deleted server has no name.
+func (v cardView) nameHolder(e store.Event) string {
+	if e.Kind == store.EventBound {
+		return v.Names.Holder(e.Instance, e.Project)
+	}
+	return v.Names.Server(e.Instance)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
 // wantInOrder runs a command that must succeed, and returns its output.
@@ -73,7 +74,8 @@ func TestDeviceShowGivesAFailedCleanupAndItsOverride(t *testing.T) {
 		c.run("device show --serial first", 1, "still fitted")
 		c.run("device mark-clean cn1 "+gpu+" --reason ticket-7", 0, "")
 		c.Pass(2 * onePeriod)
-		c.wantInOrder("device show cn1 "+gpu, "free", "cleanup failed", "exit status 1", "device mark-clean by", "ticket-7")
+		out = c.wantInOrder("device show cn1 "+gpu, "free", "cleanup failed", "exit status 1", "device mark-clean by", "ticket-7")
+		c.wantOmitted(out, "erase_failed started:")
 	})
 }
 
@@ -125,5 +127,41 @@ func TestShowCommandsWorkWithoutExtensionTablesAndNova(t *testing.T) {
 		server := guest.StoreBinding(c.host.Card(0), testcloud.Project, arq.PinNone).InstanceUUID
 		c.wantInOrder("device show cn1 0000:00:00.0", server, "cyborg-dbsync upgrade")
 		c.wantInOrder("server show "+server, "allowed", "[nova] is missing", "missing failed binds")
+	})
+}
+
+func TestHistorySurvivesAReplacementInTheSameSlot(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.startCards(cleanedCards + cardsAsSet)
+		device := c.host.Set(gpu).Device().UUID
+		server := c.Boot(c.host.Set(gpu))
+		c.Nova.Update(server.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		c.run("device disable cn1 "+gpu+" --reason burnt", 0, "")
+		c.rebootWith(listCards("new", "second"))
+		c.run("device replace cn1 "+gpu+" --reason ticket-9", 0, "")
+		c.Pass(3 * onePeriod)
+		for _, name := range []string{"cn1 " + gpu, device} {
+			out := c.wantInOrder("device show "+name, "serial number new", gpu+"  replaced the card", "gets device", "Earlier at", "first", "burnt")
+			c.wantOmitted(out, "of a replaced device", "cn1 ffff:")
+		}
+		c.wantPhrases(c.readCardHistory(otherGPU).Events, map[string]int{"bound to": 2, "replaced": 0, "burnt": 0})
+		c.wantPhrases(c.readCardHistory(gpu).Events, map[string]int{"bound to": 1})
+		c.wantInOrder("device show --serial first", gpu, "bound to "+server.ID+", project", "burnt", "replaced by")
+	})
+}
+
+func TestNewDriveInTheSameBayPointsToItsPredecessor(t *testing.T) {
+	withHost(t, testcloud.Drives(testcloud.Drive), func(c cloud) {
+		const bay = "compute-1 " + testcloud.Drive
+		server := c.Boot(c.host.Provider(testcloud.Drive))
+		c.Nova.Update(server.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		c.host.PullDrive(testcloud.Drive)
+		c.Must(c.host.Drives.Plug(testcloud.Drive, nvmesim.Config{Serial: "FITTED", SanitizeBlock: true}))
+		c.Pass(3 * onePeriod)
+		c.wantInOrder("device show "+bay, "serial number S1-", "last identified")
+		c.run("device replace "+bay+" --reason ticket-9", 0, "")
+		c.Pass(2 * onePeriod)
+		c.wantInOrder("device show "+bay, "FITTED", "replaced the drive with serial number S1-", "ffff:01:00.0", "bound to")
+		c.wantInOrder("device show compute-1 ffff:01:00.0", "serial number S1-", "bound to", "ticket-9")
 	})
 }

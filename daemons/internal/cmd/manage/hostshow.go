@@ -167,13 +167,17 @@ func describeReason(group []fleet.Problem) string {
 // writeNewWays skips the ways that an effect shares with its cause, which are usually all.
 func writeNewWays(b *strings.Builder, p fleet.Problem, isPrinted map[string]bool) {
 	for _, way := range p.Ways {
-		label := "or"
-		if len(isPrinted) == 0 {
-			label = "remedy"
+		if isPrinted[way.String()] {
+			continue
 		}
-		if text := way.String(); !isPrinted[text] {
-			fmt.Fprintf(b, "    %6s: %s\n", label, cli.Printable(text))
-			isPrinted[text] = true
+		label := "or:"
+		if len(isPrinted) == 0 {
+			label = "remedy:"
+		}
+		isPrinted[way.String()] = true
+		for _, line := range way.Lines() {
+			fmt.Fprintf(b, "    %7s %s\n", label, cli.Printable(line))
+			label = ""
 		}
 	}
 }

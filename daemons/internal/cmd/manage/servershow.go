@@ -1,14 +1,17 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/names"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -57,6 +60,7 @@ func (s *session) showServer(ctx context.Context) error {
 	v.addSummary(&text)
 	text.addTable(v.tabulateARQs())
 	text.WriteString(formatReasons("Problems", v.Problems))
+	text.WriteString(formatReasons("Unschedulable", v.Restrictions))
 	_, err = fmt.Fprint(s.Stdout, &text)
 	return err
 }
@@ -72,7 +76,7 @@ func (v serverView) addSummary(text *sheet) {
 	}
 	label := "Next"
 	for _, way := range v.Start.Ways {
-		text.addField(label, way.String())
+		text.addField(label, way.Lines()...)
 		label = "Or"
 	}
 	var former []string
@@ -80,6 +84,27 @@ func (v serverView) addSummary(text *sheet) {
 		former = append(former, "device "+d.UUID+" on "+d.Host)
 	}
 	text.addField("Had", former...)
+	for _, e := range v.Overrides {
+		text.addField("Note", "an operator's decision has taken the place of a device's last cleanup:", formatUTC(e.Time)+" UTC "+e.Describe(""))
+	}
+	text.addField("Details", v.listDeviceCommands()...)
+}
+
+// listDeviceCommands returns one "device show" for each device of the server, or else for that of its failed bind.
+func (v serverView) listDeviceCommands() (lines []string) {
+	var devices []string
+	for _, q := range v.ARQs {
+		if q.Device != "" && !slices.Contains(devices, q.Device) {
+			devices = append(devices, q.Device)
+		}
+	}
+	if f := v.LastBindFailure; len(devices) == 0 && f != nil && f.Device != "" {
+		devices = append(devices, f.Device)
+	}
+	for _, device := range devices {
+		lines = append(lines, remedy.Manage("device", "show", device).String())
+	}
+	return lines
 }
 
 func describeStart(start fleet.Start) string {
@@ -109,9 +134,20 @@ func describeBindFailure(f *store.BindFailure) []string {
 }
 
 func (v serverView) tabulateARQs() [][]string {
-	rows := [][]string{{"HOST", "ADDRESS", "MODEL", "HEALTH", "STATE", "ARQ"}}
+	rows := [][]string{{"HOST", "ADDRESS", "MODEL", "SLOT", "SERIAL", "FAULT", "STATE", "ARQ"}}
 	for _, q := range v.ARQs {
-		rows = append(rows, []string{q.Host, q.Address, q.Model, string(q.Health), string(q.State), q.UUID})
+		rows = append(rows, []string{q.Host, q.Address, q.Model, q.Slot, q.Serial, v.describeFault(q), string(q.State), q.UUID})
 	}
 	return rows
+}
+
+func (v serverView) describeFault(q fleet.ServerARQ) string {
+	if q.Address == "" {
+		return ""
+	}
+	var code fleet.Code
+	if i := slices.IndexFunc(v.Problems, func(p fleet.Problem) bool { return p.Address == q.Address }); i >= 0 {
+		code = v.Problems[i].Code
+	}
+	return cmp.Or(string(q.Health), string(code), "none known")
 }

@@ -30,7 +30,8 @@ func TestServerShowExplainsAReplacedCard(t *testing.T) {
 		server := c.replaceHeldCard()
 		c.nameServer(server.ID, "train-8")
 		c.wantVerdict(server, fleet.StartRefused)
-		c.wantInOrder("server show train-8", "train-8 ("+server.ID, "ACTIVE on cn1", "refused: "+gpu, "has not been cleaned", "device mark-clean")
+		c.wantInOrder("server show train-8", "train-8 ("+server.ID, "ACTIVE on cn1", "refused: "+gpu, "has not been cleaned",
+			"device show", "1     new     address_changed", "device mark-clean")
 		neighbour := c.Boot(c.host.Provider(otherGPU))
 		if problems := c.wantVerdict(neighbour, fleet.StartAllowed).Problems; len(problems) > 0 {
 			c.Errorf("the server on the other card has the problems %+v", problems)
@@ -38,6 +39,12 @@ func TestServerShowExplainsAReplacedCard(t *testing.T) {
 		c.run("device mark-clean cn1 "+gpu+" --reason test", 0, "")
 		c.Pass(2 * onePeriod)
 		c.wantVerdict(server, fleet.StartAllowed)
+		c.run("device disable cn1 "+gpu+" --reason fan", 0, "")
+		c.wantInOrder("server show train-8", "Note:", "device mark-clean by", "none known", "disabled: fan")
+		c.run("device enable cn1 "+gpu, 0, "")
+		server.Delete()
+		c.Pass(3 * onePeriod)
+		c.wantOmitted(c.wantInOrder("server show "+c.Boot(c.host.Provider(gpu)).ID), "Note:")
 	})
 }
 
@@ -138,8 +145,11 @@ func TestVerdictIsProvisionalIfNovaAnswersOnlyTheAPIInTime(t *testing.T) {
 		c.NovaAPI.SetFault(nil)
 		server.RunOn(c.host)
 
+		c.Pass(2 * time.Minute) // new ARQs are checked without Placement
 		c.PlacementAPI.SetFault(testcloud.Always(testcloud.Hang))
 		c.wantInOrder(show, "provisional")
+		c.PlacementAPI.SetFault(testcloud.Always(testcloud.Refuse))
+		c.wantInOrder(show, "allowed", "missing check that no card")
 		c.PlacementAPI.SetFault(nil)
 	})
 }
