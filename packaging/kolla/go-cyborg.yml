@@ -4,7 +4,7 @@
 # The registry and namespace of the images that you built. They have the same names and tags as kolla's.
 go_cyborg_images: registry.example.org/go-cyborg
 
-# Enable these lines one at a time, from first to last. For a rollback, disable them from last to first.
+# Uncomment these lines one at a time, from first to last. For a rollback, comment them out from last to first.
 # cyborg_api_image: "{{ go_cyborg_images }}/cyborg-api"
 # cyborg_conductor_image: "{{ go_cyborg_images }}/cyborg-conductor"
 # cyborg_agent_image: "{{ go_cyborg_images }}/cyborg-agent"

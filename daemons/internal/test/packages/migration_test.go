@@ -24,7 +24,7 @@ func TestMigrationFromCyborg14AndRollbackKeepHeldDevices(t *testing.T) {
 		c.checkServers()
 		return output
 	}
-	c.run(pageScripts(t, "install.md", 3)[0])
+	c.run(readInstallPage(t).install)
 
 	c.removeProjects(c.holders...)
 	checkSample(t, follow("upgrade the database", page.upgradeDatabase), page.upgradeOutput)

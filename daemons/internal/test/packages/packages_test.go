@@ -17,19 +17,19 @@ const (
 )
 
 func TestInstallPageEndsWithBoundARQ(t *testing.T) {
-	page := pageScripts(t, "install.md", 3)
-	install, start, bind := page[0], page[1], page[2]
+	page := readInstallPage(t)
 	s := bootSystem(t)
 
-	s.run(install)
+	s.run(page.install)
 	s.expect(showState+goUnits, "inactive inactive inactive")
 	s.expect(showEnabled+goUnits, "disabled disabled disabled")
 	s.expect("ls -A /etc/cyborg; stat -c '%U:%G %a' /etc/cyborg /var/lib/cyborg", "root:cyborg 750 cyborg:cyborg 750")
 	s.expect("ldd /usr/libexec/go-cyborg/* 2>&1 | grep -c 'not a dynamic executable' || true", "7")
 	s.run(". /usr/share/bash-completion/completions/cyborg-manage; complete -p cyborg-manage")
 
-	s.run(start)
-	s.expect(bind, "one-fpga Bound")
+	checkSample(t, s.run(page.start), page.capacityOutput)
+	s.expect(page.bind, "one-fpga Bound")
+	s.run(page.startInCloud) // on the trial's configuration; package realnova checks that of a cloud
 	s.run("systemctl reload" + goUnits)
 	s.run("apt-get install -y logrotate; logrotate --force /etc/logrotate.d/go-cyborg; test -s /var/log/go-cyborg/cyborg-api.log.1")
 
@@ -84,7 +84,7 @@ func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	s.expectConductors("active inactive")
 
 	files, pythonPID := s.run(describeFiles), s.run(showPID+" cyborg-conductor")
-	if out := s.run(pageScripts(t, "install.md", 3)[0]); !strings.Contains(out, "another Cyborg is installed") {
+	if out := s.run(readInstallPage(t).install); !strings.Contains(out, "another Cyborg is installed") {
 		t.Errorf("the installation does not mention the Python packages:\n%s", out)
 	}
 	s.expect("dpkg --verify python3-cyborg cyborg-agent cyborg-conductor", "")
@@ -127,7 +127,7 @@ func TestInstalledAlertRulesPassPromtool(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := bootSystem(t)
-	s.run(pageScripts(t, "install.md", 3)[0])
+	s.run(readInstallPage(t).install)
 	t.Log(s.run("apt-get install -y promtool >&2; cd /usr/share/go-cyborg; cat >cases.yml <<'EOF'\n" + string(cases) +
 		"EOF\npromtool check rules alerts.yml; promtool test rules cases.yml"))
 }

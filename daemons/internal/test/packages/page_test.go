@@ -1,9 +1,8 @@
-//go:build packages
-
 package packages
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,6 +10,22 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
+
+// This test has no build tag, so that a change to a page fails long before make packages runs.
+func TestPagesHaveTheScriptsThatThePackageTestsRun(t *testing.T) {
+	t.Parallel()
+	readInstallPage(t)
+	readMigrationPage(t)
+	checkSyntax(t, readRollbackPreparation(t))
+}
+
+func checkSyntax(t *testing.T, script string) {
+	t.Helper()
+	output, err := exec.CommandContext(t.Context(), "sh", "-n", "-c", script).CombinedOutput()
+	if err != nil || len(output) > 0 {
+		t.Errorf("invalid script: %v\n%s\n%s", err, output, script)
+	}
+}
 
 func readPage(t *testing.T, page string) string {
 	t.Helper()
@@ -45,10 +60,51 @@ func findBlocks(t *testing.T, text, language string, count int) (blocks []string
 	return blocks
 }
 
-// pageScripts returns the sh code blocks of an operator page.
-func pageScripts(t *testing.T, page string, count int) []string {
+// scriptReader reads the sh blocks of a page, section by section.
+type scriptReader struct {
+	t     *testing.T
+	page  string
+	total int // the number of blocks read so far
+}
+
+func (r *scriptReader) readBlocks(heading string, count int) []string {
+	r.t.Helper()
+	r.total += count
+	blocks := findBlocks(r.t, readSection(r.t, r.page, heading), "sh", count)
+	checkSyntax(r.t, strings.Join(blocks, ""))
+	return blocks
+}
+
+func (r *scriptReader) readScript(heading string, count int) string {
+	r.t.Helper()
+	return strings.Join(r.readBlocks(heading, count), "")
+}
+
+// checkAllRead fails if another section has commands.
+func (r *scriptReader) checkAllRead() {
+	r.t.Helper()
+	findBlocks(r.t, readPage(r.t, r.page), "sh", r.total)
+}
+
+// installPage holds the scripts and the output of install.md.
+type installPage struct {
+	install, start, bind, startInCloud string
+
+	capacityOutput string
+}
+
+func readInstallPage(t *testing.T) installPage {
 	t.Helper()
-	return findBlocks(t, readPage(t, page), "sh", count)
+	r := &scriptReader{t: t, page: "install.md"}
+	page := installPage{
+		install:        r.readScript("Install the package", 2),
+		start:          r.readScript("Try it on one host", 5),
+		bind:           r.readScript("Bind the fake device", 5),
+		startInCloud:   r.readScript("Install in a cloud", 5),
+		capacityOutput: findBlocks(t, readPage(t, r.page), "console", 1)[0],
+	}
+	r.checkAllRead()
+	return page
 }
 
 // tolerateWarnings lets a script continue if the upgrade check exits with 1, which is a warning.
@@ -69,30 +125,26 @@ type migrationPage struct {
 func readMigrationPage(t *testing.T) migrationPage {
 	t.Helper()
 	const name = "migrate.md"
-	rollback := findBlocks(t, readSection(t, name, "Roll back"), "sh", 4)
-	total := len(rollback)
-	join := func(heading string, count int) string {
-		total += count
-		return strings.Join(findBlocks(t, readSection(t, name, heading), "sh", count), "")
-	}
+	r := &scriptReader{t: t, page: name}
+	rollback := r.readBlocks("Roll back", 4)
 	outputs := findBlocks(t, readPage(t, name), "text", 2)
 	page := migrationPage{
-		prepare:           join("Prepare", 1),
-		upgradeDatabase:   tolerateWarnings(join("Upgrade the database", 3)),
-		switchAPIs:        join("Switch the APIs", 3),
-		switchConductors:  join("Switch the conductors", 2),
-		switchAgents:      join("Switch the agents", 2),
-		checkResult:       join("Check the result", 1),
+		prepare:           r.readScript("Prepare", 1),
+		upgradeDatabase:   tolerateWarnings(r.readScript("Upgrade the database", 3)),
+		switchAPIs:        r.readScript("Switch the APIs", 3),
+		switchConductors:  r.readScript("Switch the conductors", 2),
+		switchAgents:      r.readScript("Switch the agents", 2),
+		checkResult:       r.readScript("Check the result", 1),
 		restoreAgents:     rollback[0],
 		restoreConductors: rollback[1],
 		stamp:             rollback[2],
 		restoreAPIs:       rollback[3],
-		removePython:      join("Remove the Python packages", 1),
+		removePython:      r.readScript("Remove the Python packages", 2),
 		upgradeOutput:     outputs[0],
 		auditOutput:       outputs[1],
 		apiConfig:         findBlocks(t, readPage(t, name), "ini", 1)[0],
 	}
-	pageScripts(t, name, total) // fails if another section has commands
+	r.checkAllRead()
 	return page
 }
 

@@ -48,16 +48,15 @@ func buildPreviousRelease(t *testing.T) string {
 }
 
 func TestUpgradeFromNewestReleaseKeepsConfigurationAndState(t *testing.T) {
-	page := pageScripts(t, "install.md", 3)
-	install, start, bind := page[0], page[1], page[2]
+	page := readInstallPage(t)
 	s := bootSystem(t, buildPreviousRelease(t)+":/previous")
-	s.run("cd /previous\n" + install + start)
-	s.expect(bind, "one-fpga Bound")
+	s.run("cd /previous\n" + page.install + page.start)
+	s.expect(page.bind, "one-fpga Bound")
 	s.run(customize)
 	oldPackage, oldProgram := s.run(showVersion), s.run("cyborg-manage --version")
 	host, arqs := s.run(describeHost), s.run(listARQs)
 
-	s.run(install)
+	s.run(page.install)
 	newPackage, newProgram := s.run(showVersion), s.run("cyborg-manage --version")
 	s.run("dpkg --compare-versions " + oldPackage + " lt " + newPackage)
 	if newProgram == oldProgram {
@@ -78,5 +77,5 @@ func TestUpgradeFromNewestReleaseKeepsConfigurationAndState(t *testing.T) {
 	s.expectUnchanged(listARQs, arqs)
 
 	s.run(callAPI + `api DELETE "accelerator_requests?arqs=$(api GET accelerator_requests | jq -r '.arqs[0].uuid')"`)
-	s.expect(strings.ReplaceAll(bind, "one-fpga", "second"), "second Bound")
+	s.expect(strings.ReplaceAll(page.bind, "one-fpga", "second"), "second Bound")
 }
