@@ -120,18 +120,26 @@ func (g diagnosis) listAffectedServers(p *Problem, devices []*Device) (servers [
 			devices = append(devices, &g.host.Devices[i])
 		}
 	}
-	for _, d := range devices {
-		for _, holder := range d.Holders {
-			servers = appendDistinct(servers, AffectedServer{holder.Instance, holder.Project})
+	add := func(instance, project string) {
+		isListed := slices.ContainsFunc(servers, func(s AffectedServer) bool { return s.Instance == instance })
+		if instance != "" && !isListed {
+			servers = append(servers, AffectedServer{instance, project})
 		}
-		servers = appendDistinct(servers, AffectedServer{Instance: d.findWait().instance})
+	}
+	for _, d := range devices { // holders come first, because only they have a project
+		for _, holder := range d.Holders {
+			add(holder.Instance, holder.Project)
+		}
+	}
+	for _, d := range devices {
+		add(d.findWait().instance, "")
 		for _, guest := range g.stored.Hardware.Guests {
 			if slices.ContainsFunc(guest.Functions, d.hasFunction) {
-				servers = appendDistinct(servers, AffectedServer{Instance: guest.Instance})
+				add(guest.Instance, "")
 			}
 		}
 	}
-	return slices.DeleteFunc(servers, func(s AffectedServer) bool { return s.Instance == "" })
+	return servers
 }
 
 // findStart returns the time at which a problem began according to the host's own rows, or zero.

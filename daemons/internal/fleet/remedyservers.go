@@ -174,7 +174,8 @@ func adviseOnOrphan(holders []Holder, isDrive bool) remedy.Ways {
 	if isDrive {
 		release.ErasesDrivesOf = []string{holders[0].Instance}
 	}
-	return remedy.Ways{remedy.NewWay(remedy.ServerIsOnHost, remedy.Manage("arq", "restore", holders[0].Instance)), release}
+	restore := remedy.Manage("arq", "restore", holders[0].Instance)
+	return remedy.Ways{remedy.NewWay(remedy.ServerIsOnHost, restore), remedy.NewWay(remedy.EvacuationHasFailed, restore), release}
 }
 
 // adviseOnGuest never advises to destroy a guest whose definition may merely have outdated addresses.

@@ -51,6 +51,7 @@ const (
 const (
 	ServerIsOnHost       Condition = "Nova shows the server on this host"
 	ServerHasReplacement Condition = "you have just replaced this device of the server"
+	EvacuationHasFailed  Condition = "an evacuation of the server to this host has failed"
 	ServerIsGone         Condition = "the server no longer exists"
 	ServerIsNotInError   Condition = "Nova shows the server as ACTIVE or SHUTOFF"
 	ServerIsExpendable   Condition = "the server is no longer needed"

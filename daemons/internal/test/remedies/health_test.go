@@ -178,3 +178,19 @@ func TestCleanupsThatWaitForAnIdentificationAreNoFurtherProblem(t *testing.T) {
 		w.FollowRemedies(w.operator)
 	})
 }
+
+func TestRestoredHolderIsListedOnceBeforeTheNextReport(t *testing.T) {
+	runWorld(t, func(w *world) {
+		s := w.bootOnDrive()
+		w.Must(s.DeleteARQs())
+		w.settle()
+		w.Manage("arq", "restore", s.ID)
+		if shown := w.wantHealth(0); strings.Count(shown, "server "+s.ID) != 1 {
+			t.Errorf("health prints:\n%s\nwant the server once", shown)
+		}
+		w.settle()
+		if problems := w.ListProblems(); len(problems) > 0 {
+			t.Errorf("the problems after a report are %+v, want none", problems)
+		}
+	})
+}

@@ -49,6 +49,19 @@ var hostScenarios = []scenario{
 		w.expectStart(w.bootWithoutAllocation(), first)
 		w.confirm(remedy.ServerIsOnHost)
 	}},
+	{"server returns from a failed evacuation", "withheld", func(w *world) {
+		w.addHost(describeGPUs(""))
+		target := w.AddHost("cn2", describeGPUs("")).Provider(second)
+		s := w.Boot(w.host.Provider(first))
+		w.Must(s.DeleteARQs())
+		w.Must(s.Allocate(w.host.Provider(first), target))
+		w.Must(s.Bind(target))
+		w.Must(s.Allocate(w.host.Provider(first)))
+		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "ERROR" })
+		w.Pass(15 * time.Minute)
+		w.confirm(remedy.EvacuationHasFailed)
+		w.expectStart(s, first)
+	}},
 	{"ARQ of an archived server is released", "withheld", func(w *world) {
 		w.Nova.Forget(w.bootWithoutAllocation().ID)
 		w.confirm(remedy.ServerIsGone)
