@@ -43,6 +43,7 @@ func (c cloud) wantNoChangeWithoutAudit(line string) {
 func TestForgetThatFailsHalfwayAuditsItsPlanAndItsFailure(t *testing.T) {
 	withCloud(t, func(c cloud) {
 		c.report(1)
+		c.run("host forget cn1 --dry-run", 0, "would remove device 0000:00:00.0")
 		c.runWithFault("host forget cn1", "DELETE FROM go_cyborg_hosts")
 		c.run("audit-log", 0, "removing 1 devices")
 		c.run("audit-log", 0, "failed: ")
