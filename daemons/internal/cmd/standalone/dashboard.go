@@ -15,7 +15,7 @@ const fleetTimeout = 3 * time.Second
 
 // Fleet returns a reader of the services' database, Placement and agents.
 func (s *Services) Fleet() *fleet.Reader {
-	return &fleet.Reader{Store: s.store, Placement: s.cloud.Placement, Agents: s.plane.Agents, PCIIDs: pciids.System(), Timeout: fleetTimeout}
+	return &fleet.Reader{Store: s.store, Placement: s.cloud.Placement, Agents: s.plane.Agents, PCIIDs: pciids.Files(s.cfg.PCIIDs), Timeout: fleetTimeout}
 }
 
 // DashboardURL returns the address of the dashboard.

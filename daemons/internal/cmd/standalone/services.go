@@ -47,6 +47,8 @@ type Config struct {
 	Hooks     Hooks
 	// DashboardListen is the address of the dashboard. The default is a free loopback port.
 	DashboardListen string
+	// PCIIDs lists the pci.ids files that may name the models in views. The default is the system's file.
+	PCIIDs []string
 }
 
 // Services holds the API, the conductor and their embedded dependencies. It is safe for concurrent use.

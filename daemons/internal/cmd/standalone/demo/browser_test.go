@@ -29,6 +29,12 @@ func TestDashboardBrowserIntegration(t *testing.T) {
 			b.checkLayout(page)
 		}
 	})
+	run("folded remedies", func(b *browser) {
+		b.actOn(".rows summary", "click", jsonObject{})
+		if text := b.readText(".rows details"); !strings.Contains(text, "cyborg-manage device replace") {
+			b.t.Errorf("the unfolded remedies are %q, want a command", text)
+		}
+	})
 	run("card", checkCardPage)
 	run("search", checkSearch)
 	run("escaping", func(b *browser) { checkEscaping(b, database) })

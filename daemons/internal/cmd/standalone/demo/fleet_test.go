@@ -78,7 +78,7 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	for path, texts := range map[string][]string{
 		"":                       {`: free"`, `: partial"`, `: used"`, `: cleaning"`, `: error"`, `: unschedulable"`, `: lost, used"`, `: degraded, used"`, "with 2 sets"},
 		"problems":               {"stopped reporting", "Affects", "device clean", "left the PCI bus", "4 of 16 lanes"},
-		"host?name=gpu-05":       {"set of 4 × ", "0000:8b:00.0", "0 of 4 CUSTOM_A100_SET_4"},
+		"host?name=gpu-05":       {"set of 4 × NVIDIA A100", "0000:8b:00.0", "0 of 4 CUSTOM_A100_SET_4"},
 		"capacity":               {"sets: 0 of 2; free cards: 0 of 8"}, // one is used, and the other was disabled above
 		"profile?name=a100-typo": {"did you mean CUSTOM_NVIDIA_20B2"},
 	} {

@@ -69,9 +69,13 @@ func serveFleet(ctx context.Context, call *cli.Call, stopTimeout time.Duration) 
 
 func runFleet(ctx context.Context, call *cli.Call, dir string, stopTimeout time.Duration) error {
 	hosts := fleetHosts()
+	pciIDs := filepath.Join(dir, "pci.ids")
+	if err := os.WriteFile(pciIDs, []byte(fleetPCIIDs), 0o600); err != nil {
+		return err
+	}
 	cfg := standalone.Config{
 		StateDir: dir, Listen: cmp.Or(call.String("listen"), "127.0.0.1:0"), DashboardListen: call.String("dashboard-listen"),
-		Logger: slog.New(slog.DiscardHandler), Hooks: standalone.Hooks{Options: separateDriveState},
+		Logger: slog.New(slog.DiscardHandler), Hooks: standalone.Hooks{Options: separateDriveState}, PCIIDs: []string{pciIDs},
 	}
 	if call.Bool("debug") {
 		cfg.Logger = slog.New(slog.NewTextHandler(call.Stderr, nil))
