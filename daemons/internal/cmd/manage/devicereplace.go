@@ -166,6 +166,9 @@ func (s *session) finishExchanges(ctx context.Context, exchanges []instances.Exc
 // retireReplaced retires the old devices that have made way for new hardware. The others may still return.
 func (s *session) retireReplaced(ctx context.Context, host string, exchanges []instances.Exchange) (lines []string, err error) {
 	for _, x := range exchanges {
+		if x.IsRenewed {
+			continue
+		}
 		if !x.IsParked {
 			lines = append(lines, "once the old hardware is dead or removed, run: "+Program+" device retire "+nameOldHardware(host, x))
 			continue
@@ -183,7 +186,12 @@ func (s *session) retireReplaced(ctx context.Context, host string, exchanges []i
 		for _, d := range retired.Devices {
 			lines = append(lines, "retired device "+d.UUID)
 			old := retiredDevice{Type: d.Type, Serial: store.SerialOf(d.VendorBoardInfo), Owners: retired.Owners[d.UUID]}
-			lines = append(lines, old.describeData()...)
+			for _, line := range old.describeData() {
+				if d.IsSet() { // the other members were cleaned with the new set
+					line = "for each member that was taken out of the host: " + line
+				}
+				lines = append(lines, line)
+			}
 		}
 	}
 	return lines, nil

@@ -75,6 +75,7 @@ func (x *exchange) readDevice(ctx context.Context) (err error) {
 	}
 	x.result = Exchange{Instance: x.server.ID, OldDevice: x.failed.UUID, OldAddress: address, NewAddress: address, IsParked: x.promised != nil}
 	x.result.LostCard = x.site.findLostCard(x.failed)
+	x.result.IsRenewed = !x.result.IsParked && x.site.isRenewed(x.failed)
 	return x.checkRecord(ctx)
 }
 

@@ -47,6 +47,8 @@ type Exchange struct {
 	NewAddress hardware.Address `json:"new_address"`
 	// LostCard is set if a card of the old device has left the bus.
 	LostCard *hardware.Address `json:"-"`
+	// IsRenewed means that the old device now stands for a new card, so there is nothing to retire.
+	IsRenewed bool `json:"-"`
 	// IsParked means that the old device has made way for new hardware at its address.
 	IsParked bool     `json:"-"`
 	Warnings []string `json:"warnings,omitempty"`
@@ -251,6 +253,14 @@ func isFailure(reason reconcile.ProblemReason) bool {
 	return slices.Contains([]reconcile.ProblemReason{
 		reconcile.ReasonMissing, reconcile.ReasonFaulty, reconcile.ReasonSetIncomplete, reconcile.ReasonCardHeld, reconcile.ReasonTypeHeld,
 	}, reason)
+}
+
+// isRenewed reports whether a device continues with a new card in its slot, and lacks no other card.
+func (s *repairSite) isRenewed(d *reconcile.Device) bool {
+	isNewCard := func(m hardware.Mismatch) bool {
+		return m.Kind == hardware.Uncleaned && slices.Contains(hardware.ListAddresses(d), m.Address)
+	}
+	return slices.ContainsFunc(s.Hardware.Mismatches, isNewCard) && s.findLostCard(d) == nil
 }
 
 // findDoubt returns a mismatch that leaves open which hardware a device stands for, or nil.

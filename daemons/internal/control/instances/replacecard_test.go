@@ -82,6 +82,32 @@ func TestReplaceCleansANewCardInTheSameSlot(t *testing.T) {
 	}
 }
 
+func TestReplaceNamesTheNewMemberOfASet(t *testing.T) {
+	runCards(t, pairKeys+cleanupKey, listGPUs("1b serial=a slot=1", "1c serial=old slot=2"), func(b bay) {
+		s := b.bootStopped(b.host.Set(onBus("1b")))
+		b.swapHardware("serial=old", "serial=new")
+		out := b.Manage("device", "replace", "cn1", onBus("1c"))
+		text := out.Stdout + out.Stderr + b.Manage("audit-log").Stdout
+		for _, want := range []string{"a new set with " + onBus("1c"), "new hardware at " + onBus("1c"), "each member that was taken out"} {
+			if !strings.Contains(text, want) {
+				b.Errorf("the output and the audit log are %s, want %q", text, want)
+			}
+		}
+		b.wantRestart(s, onBus("1b"), onBus("1c"))
+	})
+}
+
+func TestReplaceDoesNotAdviseRetiringTheNewCardInTheOldSlot(t *testing.T) {
+	runCards(t, cleanupKey, listGPUs("1b serial=old slot=1", "1c serial=b slot=2"), func(b bay) {
+		s := b.bootStopped(b.at("1b"))
+		b.swapHardware("serial=old", "serial=new")
+		if out := b.Manage("device", "replace", "cn1", onBus("1b")); out.Code != 0 || strings.Contains(out.Stdout, "device retire") {
+			b.Errorf("device replace: %+v, want success without advice to retire", out)
+		}
+		b.wantRestart(s, onBus("1c"))
+	})
+}
+
 func TestReplaceTakesASpareCard(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string]string{"plain": "", "cleaned": cleanupKey} {

@@ -164,7 +164,7 @@ func (x *exchange) awaitSuccessor(ctx context.Context, obstacles []string) error
 	if x.DryRun {
 		ctx = store.WithDryRun(ctx)
 	}
-	address := x.result.OldAddress.String()
+	address := x.locateNewHardware()
 	isDue, err := x.Store.VacateDevice(ctx, x.Host, x.failed.UUID, x.newAuditEntry("waits for the new hardware at "+address))
 	if err != nil {
 		return err
@@ -173,7 +173,11 @@ func (x *exchange) awaitSuccessor(ctx context.Context, obstacles []string) error
 		return x.checkUnparked(ctx, refusal)
 	}
 	i := slices.IndexFunc(x.site.Devices, func(d reconcile.Device) bool { return x.isSuccessor(&d) })
-	if isDue || i < 0 {
+	isUnreported := isDue || i < 0
+	if isUnreported && x.failed.IsSet() {
+		return &pendingError{"the host's next report must form a new set with " + address}
+	}
+	if isUnreported {
 		return &pendingError{"the agent has not reported the new hardware at " + address + " yet (for a drive, cyborg-agent nvme status says why)"}
 	}
 	successor := &x.site.Devices[i]
@@ -182,6 +186,25 @@ func (x *exchange) awaitSuccessor(ctx context.Context, obstacles []string) error
 		return refusal
 	}
 	return &pendingError{"the new device at " + address + " is not ready yet" + formatObstacles(obstacles)}
+}
+
+// locateNewHardware returns the address to wait for. For a set it lists the new members, and all members once the set is parked.
+func (x *exchange) locateNewHardware() string {
+	if !x.failed.IsSet() {
+		return x.result.OldAddress.String()
+	}
+	members := x.promised
+	if members == nil {
+		members = hardware.ListAddresses(x.failed)
+	}
+	var addresses []string
+	for _, m := range x.site.Hardware.Mismatches {
+		if slices.Contains(members, m.Address) {
+			addresses = append(addresses, m.Address.String())
+		}
+	}
+	slices.Sort(addresses)
+	return strings.Join(slices.Compact(addresses), ", ")
 }
 
 // checkUnparked returns the refusal, unless a census has parked the device since it was read.
