@@ -27,14 +27,36 @@ import (
 
 func fleetHost(n int) string { return fmt.Sprintf("compute-%05d.example.org", n) }
 
-// fillFleet stores the hosts with the numbers [from, to). Each has 8 GPUs with two traits; 4 are bound and 1 is disabled.
+// The GPUs of a fleet are numbered across its hosts. Nine of ten are bound, and half of the others are disabled.
+func isBoundGPU(n int) bool    { return n%10 != 0 }
+func isDisabledGPU(n int) bool { return n%20 == 0 }
+
+// countFleetUnits returns the units of the hosts with the numbers [from, to).
+func countFleetUnits(from, to int) fleet.Units {
+	units := fleet.Units{Total: 8 * (to - from)}
+	for n := 8 * from; n < 8*to; n++ {
+		switch {
+		case isBoundGPU(n):
+			units.Used++
+		case isDisabledGPU(n):
+			units.Unschedulable++
+		default:
+			units.Free++
+		}
+	}
+	return units
+}
+
+// fillFleet stores the hosts with the numbers [from, to). Each has 8 GPUs with two traits.
 func fillFleet(t *testing.T, s *store.Store, from, to int) {
 	t.Helper()
 	insert := func(table string, first, end int, row func(i int) string) {
 		for ; first < end; first += 2000 {
 			var rows []string
 			for i := first; i < min(first+2000, end); i++ {
-				rows = append(rows, row(i))
+				if values := row(i); values != "" {
+					rows = append(rows, values)
+				}
 			}
 			query := "INSERT INTO " + table + " VALUES (" + strings.Join(rows, "), (") + ")"
 			if s.Engine() != "mysql" {
@@ -53,7 +75,11 @@ func fillFleet(t *testing.T, s *store.Store, from, to int) {
 	const keys = " (id, uuid, created_at, "
 	insert("device_profiles"+keys+"name, profile_json)", from, 1, func(i int) string { return key(i) + `'p', '{"groups": []}'` })
 	insert("devices"+keys+"type, vendor, model, hostname, status, device_state)", 8*from, 8*to, func(i int) string {
-		return key(i) + fmt.Sprintf("'GPU', '10de', '20b%d', '%s', '%s', 'available'", i/8%4, fleetHost(i/8), []string{"enabled", "maintaining"}[i%8/7])
+		status := "enabled"
+		if isDisabledGPU(i) {
+			status = "maintaining"
+		}
+		return key(i) + fmt.Sprintf("'GPU', '10de', '20b%d', '%s', '%s', 'available'", i/8%4, fleetHost(i/8), status)
 	})
 	insert("controlpath_ids"+keys+"device_id, cpid_type, cpid_info)", 8*from, 8*to, func(i int) string {
 		return key(i) + fmt.Sprintf("%d, 'PCI', %s", i+1, address(i))
@@ -65,11 +91,14 @@ func fillFleet(t *testing.T, s *store.Store, from, to int) {
 		return key(i) + fmt.Sprintf("%d, %s", i/3+1, []string{"'rc', 'PGPU'", "'trait0', 'CUSTOM_A'", "'trait1', 'CUSTOM_B'"}[i%3])
 	})
 	insert("attach_handles"+keys+"deployable_id, cpid_id, attach_type, attach_info, in_use)", 8*from, 8*to, func(i int) string {
-		return key(i) + fmt.Sprintf("%d, %[1]d, 'PCI', %s, %t", i+1, address(i), i%2 == 0)
+		return key(i) + fmt.Sprintf("%d, %[1]d, 'PCI', %s, %t", i+1, address(i), isBoundGPU(i))
 	})
 	const requestColumns = "state, substate, device_profile_id, device_profile_group_id, attach_handle_id, instance_uuid, project_id)"
-	insert("extended_accelerator_requests"+keys+requestColumns, 4*from, 4*to, func(i int) string {
-		return key(i) + fmt.Sprintf("'Bound', 'Initial', 1, 0, %d, %s, %s", 2*i+1, id(i), id(i%50))
+	insert("extended_accelerator_requests"+keys+requestColumns, 8*from, 8*to, func(i int) string {
+		if !isBoundGPU(i) {
+			return ""
+		}
+		return key(i) + fmt.Sprintf("'Bound', 'Initial', 1, 0, %d, %s, %s", i+1, id(i), id(i%50))
 	})
 	insert("go_cyborg_hosts (hostname, created_at, reported_at, report)", from, to, func(i int) string {
 		return "'" + fleetHost(i) + "', CURRENT_TIMESTAMP, CURRENT_TIMESTAMP, '{}'"
@@ -109,7 +138,7 @@ func (r *countingReader) checkOverview(t *testing.T, hosts int) *fleet.Overview 
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (fleet.Units{Total: 8 * hosts, Free: 3 * hosts, Used: 4 * hosts, Unschedulable: hosts}); o.Units != want || len(o.Hosts) != hosts {
+	if want := countFleetUnits(0, hosts); o.Units != want || len(o.Hosts) != hosts {
 		t.Fatalf("%d hosts with %+v, want %d with %+v", len(o.Hosts), o.Units, hosts, want)
 	}
 	return o
@@ -130,7 +159,7 @@ func TestFleetIntegration(t *testing.T) {
 		})
 		t.Run(engine+"/one host", func(t *testing.T) {
 			h, err := r.Host(t.Context(), fleetHost(7))
-			if err != nil || h.Status() != "up" || h.Units.Used != 4 || len(h.Devices[0].Providers[0].Traits) != 2 {
+			if err != nil || h.Status() != "up" || h.Units != countFleetUnits(7, 8) || len(h.Devices[0].Providers[0].Traits) != 2 {
 				t.Errorf("%+v, %v", h, err)
 			}
 		})
@@ -194,7 +223,7 @@ func TestFleetBench(t *testing.T) {
 			times[i] = append(times[i], 1000*time.Since(start).Seconds())
 		}
 	}
-	fmt.Printf("## Fleet overview and capacity, on MariaDB\n\nEach host has 8 GPUs, half of them bound. One call reads the overview and derives "+
+	fmt.Printf("## Fleet overview and capacity, on MariaDB\n\nEach host has 8 GPUs, and 90 %% of all GPUs are bound. One call reads the overview and derives "+
 		"capacity, problems and erases, without rendering.\nMedians of %d alternating rounds.\n\n| hosts | time | queries |\n|---|---|---|\n", rounds)
 	for i, r := range readers {
 		fmt.Printf("| %d | %.0f ms | %d |\n", sizes[i], benchreport.Median(times[i]), r.queries)
