@@ -131,7 +131,9 @@ func (o Operator) planStep(p fleet.Problem, s remedy.Step) (do func()) {
 func (c *Cloud) followWay(o Operator, f Followed) {
 	c.Helper()
 	c.logger.Info("the operator follows a remedy", "remedy", f.String())
-	if shown := c.Manage("host", "show", f.Problem.Host).Stdout; !strings.Contains(shown, cli.Printable(f.Way.String())) {
+	shown := c.Manage("host", "show", f.Problem.Host).Stdout
+	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") } // each step has its own line
+	if !strings.Contains(unwrap(shown), unwrap(cli.Printable(f.Way.String()))) {
 		c.Fatalf("host show prints:\n%s\nwant the remedy of %s", shown, f)
 	}
 	tasks := make([]func(), len(f.Way.Steps))
