@@ -108,12 +108,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: ARQs hold devices without a Placement allocation. Run cyborg-manage arq list --orphaned.
-      # This rule covers the refusals that the database does not explain. The API answers 409 to no other listing.
+      # This rule covers the refusals that no other alert explains. The API answers 409 to no other listing.
       - alert: CyborgStartRefused
         expr: >-
           sum(increase(cyborg_api_requests_total{method="GET", resource="accelerator_requests", code="409"}[1h])) > 0
-          unless on () max_over_time(cyborg_fleet_problems{code=~"address_changed|name_disputed", severity="critical"}[1h]) > 0
-          unless on () max_over_time(cyborg_arq_orphaned[1h]) > 0
+          unless on () max_over_time(ALERTS{alertname="CyborgProblem", code=~"address_changed|name_disputed", alertstate="firing"}[1h])
+          unless on () max_over_time(ALERTS{alertname="CyborgOrphanedARQs", alertstate="firing"}[1h])
+          unless on () cyborg_arq_orphaned > 0
         for: 15m
         labels: {severity: warning}
         annotations:

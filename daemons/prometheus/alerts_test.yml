@@ -208,8 +208,27 @@ tests:
     input_series:
       - {series: 'cyborg_api_requests_total{method="GET",resource="accelerator_requests",code="409"}', values: '0x5 1x85'}
       - {series: 'cyborg_fleet_problems{code="address_changed",severity="critical"}', values: '1x15 0x75'}
+      - {series: 'cyborg_problem{host="h",code="address_changed",severity="critical"}', values: '1x15 stale'}
     promql_expr_test:
-      - {expr: 'max_over_time(ALERTS[2h])', eval_time: 90m, exp_samples: []}
+      - {expr: 'count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))', eval_time: 90m, exp_samples: [{labels: '{alertname="CyborgProblem"}', value: 1}]}
+
+  # The same holds for an orphan, although its own alert takes longer.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_api_requests_total{method="GET",resource="accelerator_requests",code="409"}', values: '0x5 1x85'}
+      - {series: 'cyborg_arq_orphaned', values: '1x35 0x55'}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))', eval_time: 90m, exp_samples: [{labels: '{alertname="CyborgOrphanedARQs"}', value: 1}]}
+
+  # Problems that were too brief for an alert do not hide a refused start.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_api_requests_total{method="GET",resource="accelerator_requests",code="409"}', values: '0x5 1x85'}
+      - {series: 'cyborg_arq_orphaned', values: '0x8 1 0x80'}
+      - {series: 'cyborg_fleet_problems{code="address_changed",severity="critical"}', values: '1x2 0x87'}
+      - {series: 'cyborg_problem{host="h",code="address_changed",severity="critical"}', values: '1x2 stale'}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 30m, exp_samples: [{labels: '{alertname="CyborgStartRefused"}', value: 1}]}
 
   # A refusal by Placement does not hide an orphan that withholds a unit.
   - interval: 1m
