@@ -148,7 +148,11 @@ func (b *deviceBuilder) describeGuest(guest *reconcile.Blocker) Reason {
 		return r
 	}
 	rewrite := actOnServers([]string{guest.Instance}, "reboot", "--hard").WithNote("to rewrite its definition")
-	return newReason(r.Code, r.Detail, slices.Insert(r.Ways, 0, remedy.NewWay(remedy.ServerHasReplacement, rewrite)))
+	// A guest that has ARQs on this host belongs to a tenant's server, and must not be removed by hand.
+	ways := slices.DeleteFunc(r.Ways, func(w remedy.Way) bool { return w.If == remedy.GuestIsUnwanted })
+	ways = slices.Insert(ways, 0, remedy.NewWay(remedy.ServerHasReplacement, rewrite))
+	ways = append(ways, adviseAudit(remedy.ServerIsNotOnHost))
+	return newReason(r.Code, r.Detail, ways)
 }
 
 func (b *deviceBuilder) describeOperation(cause reconcile.Cause) Reason {

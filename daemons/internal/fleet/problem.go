@@ -133,8 +133,13 @@ func (p Problem) describeAction() string {
 	if p.needsIdentification() {
 		return string(remedy.LocateDevices)
 	}
-	if first := p.Ways[0].Steps[0]; first.Task == remedy.CorrectRule || first.Task == remedy.StopAgent {
+	first := p.Ways[0].Steps[0]
+	if first.Task == remedy.CorrectRule || first.Task == remedy.StopAgent {
 		return first.Text
+	}
+	// Each broken card needs its own repair and its own alert, even if the remedies read the same.
+	if isBroken := p.Code.Health() != "" && first.Task == remedy.RestoreDevice; isBroken {
+		return p.Card + " " + p.Remedy
 	}
 	return p.Remedy
 }

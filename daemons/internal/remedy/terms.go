@@ -50,6 +50,7 @@ const (
 // The conditions about servers.
 const (
 	ServerIsOnHost       Condition = "Nova shows the server on this host"
+	ServerIsNotOnHost    Condition = "Nova does not show the server on this host"
 	ServerHasReplacement Condition = "you have just replaced this device of the server"
 	EvacuationHasFailed  Condition = "an evacuation of the server to this host has failed"
 	ServerIsGone         Condition = "the server no longer exists"

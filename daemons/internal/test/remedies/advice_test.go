@@ -103,7 +103,38 @@ func TestReplacedCardNeedsNoFurtherHardwareAndEndsWithAReboot(t *testing.T) {
 		}
 		w.settle()
 		w.wantHealth(0)
+		if shown := w.Manage("health", "--all").Stdout; strings.Contains(shown, "virsh") || !strings.Contains(shown, "reboot --hard") {
+			t.Errorf("health prints:\n%s\nwant a hard reboot, and no removal of the guest", shown)
+		}
 		w.confirm(remedy.ServerHasReplacement)
 		w.FollowRemedies(w.operator)
+	})
+}
+
+func TestServerShowNamesTheCheckThatAnAllowedStartSkips(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(describeGPUs(""))
+		s := w.bootOnFirst()
+		w.settle()
+		w.PlacementAPI.SetFault(testcloud.OnPath(s.ID, testcloud.Refuse))
+		defer w.PlacementAPI.SetFault(nil)
+		out := w.Manage("server", "show", s.ID)
+		if !strings.Contains(out.Stdout, "allowed") || !strings.Contains(out.Stderr, "no card has gone to another server") {
+			t.Errorf("server show: %+v, want an allowed start with a warning", out)
+		}
+	})
+}
+
+func TestEachDeadMemberOfASetIsACause(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(describeGPUs(asSet + withCleanup))
+		w.boot(w.host.Set(first))
+		w.host.KillCard(first)
+		w.host.KillCard(second)
+		w.settle()
+		if urgent := selectUrgent(w.listStoredProblems()); len(urgent) != 2 {
+			t.Errorf("there are %d causes, want one for each card", len(urgent))
+		}
+		w.wantHealth(3, first, second)
 	})
 }
