@@ -2,6 +2,7 @@ package hardware
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
@@ -26,7 +27,7 @@ func (f *follower) followFirstCleanup(t *tracked, r *Registration) {
 	facts := firstCleanupFacts{
 		state:            t.old.FirstCleanup,
 		isConfirmedClean: f.isConfirmedClean(&t.old),
-		isCardReplaced:   t.card.isReplacedCard(),
+		isCardReplaced:   t.card.isReplacedCard() || f.mayBeDeclaredAbsent(t) || f.mayBeDeclaredAbsent(t.card),
 		isPresent:        t.found != nil,
 		ruleHasCleanup:   r.Selection.HasCleanup,
 	}
@@ -44,6 +45,27 @@ func (f *follower) followFirstCleanup(t *tracked, r *Registration) {
 	if step.isWithheld {
 		f.uncleaned = append(f.uncleaned, newUncleaned(r))
 	}
+}
+
+// mayBeDeclaredAbsent reports whether a function was a candidate for a used one that an operator has just declared absent.
+// That is also the answer of an operator who cannot tell the cards apart, so the candidate may hold a tenant's data.
+func (f *follower) mayBeDeclaredAbsent(t *tracked) bool {
+	isIdentified := t.old.Confirmation != nil
+	if t.found == nil || isIdentified {
+		return false
+	}
+	for _, m := range f.record.Mismatches {
+		if m.Kind != Unidentified || !slices.Contains(m.Candidates, t.found.Address) {
+			continue
+		}
+		isUsedAndAbsent := func(other *tracked) bool {
+			return other.old.Address == m.Address && other.isInUse && other.old.isConfirmedAbsent()
+		}
+		if slices.ContainsFunc(f.functions, isUsedAndAbsent) {
+			return true
+		}
+	}
+	return false
 }
 
 // isConfirmedClean reports whether an operator has answered the function's [Uncleaned] mismatch, and not another one.
