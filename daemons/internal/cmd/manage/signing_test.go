@@ -32,7 +32,7 @@ func TestIntegrationManualSignsAndVerifiesAnExport(t *testing.T) {
 	}
 	var checkSignature, printed string
 	for line := range strings.SplitSeq(section, "\n") {
-		command, isCommand := strings.CutPrefix(line, "$ ")
+		command, isCommand := strings.CutPrefix(strings.TrimSpace(line), "$ ")
 		args, isOurs := strings.CutPrefix(command, "cyborg-manage ")
 		code, out := 0, ""
 		switch args, isExport := strings.CutSuffix(args, "> certificate.json"); {

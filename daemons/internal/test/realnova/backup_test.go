@@ -8,27 +8,24 @@ import (
 	"net/http"
 	"os/exec"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/manual"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
-// readBackupPage returns the commands of a section of the page "Back up and restore", and its configuration block.
-func (c cloud) readBackupPage(heading string) (commands []string, config string) {
-	_, section, _ := strings.Cut(c.readFile("../../../../docs/operator/backup.md"), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, match := range regexp.MustCompile(`(?m)^ {4,}(.+)$`).FindAllStringSubmatch(section, -1) {
-		commands = append(commands, match[1])
-	}
-	if block := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindStringSubmatch(section); block != nil {
-		config = regexp.MustCompile(`(?m)^ +`).ReplaceAllString(block[1], "")
-	}
-	testutil.Must(c.T, errorUnless(len(commands) > 0 || config != "", "the page has no section %q", heading))
-	return commands, config
+// findInBackupPage returns the first group of a pattern's match in the page "Back up and restore". It serves for what package manual
+// omits: a command's redirection, and a block of YAML.
+func (c cloud) findInBackupPage(pattern string) string {
+	c.T.Helper()
+	match := regexp.MustCompile(pattern).FindStringSubmatch(c.readFile("../../../../docs/operator/backup.md"))
+	testutil.Must(c.T, errorUnless(match != nil, "the page has no match for %q", pattern))
+	return match[1]
 }
 
 // runSQLCommand runs a command of the page on one of the stack's databases.
@@ -51,9 +48,9 @@ func testRestore(c cloud, databases ...string) {
 	c.stop(kept, alice)
 	// The backup is at least a minute older than what follows.
 	c.query("UPDATE extended_accelerator_requests SET updated_at = updated_at - INTERVAL 1 MINUTE")
-	commands, _ := c.readBackupPage("Back up")
+	dump := c.findInBackupPage(`(mariadb-dump .*)`)
 	for _, database := range databases {
-		c.runSQLCommand(commands[0], database)
+		c.runSQLCommand(dump, database)
 	}
 
 	c.delete(gone, alice)
@@ -85,46 +82,71 @@ func testRestore(c cloud, databases ...string) {
 	c.expectCleanAudit()
 }
 
+// restoreRun runs the commands of the restore procedure.
+type restoreRun struct {
+	cloud
+	databases       []string
+	conductorConfig string
+}
+
 func (c cloud) followRestorePage(databases []string) {
-	commands, config := c.readBackupPage("Restore")
-	var loadedAt string
-	for _, command := range commands {
-		switch args := strings.Fields(command); {
-		case command == "systemctl stop go-cyborg-api go-cyborg-conductor":
-			c.stopDaemon("api")
-			c.stopDaemon("conductor")
-		case command == "systemctl start go-cyborg-conductor":
-			c.startConductor(config)
-		case command == "systemctl restart go-cyborg-conductor":
-			c.startConductor("")
-		case command == "systemctl start go-cyborg-api":
-			c.startAPI("")
-		case command == "systemctl restart go-cyborg-agent":
-			c.startAgent(c.cn1)
-			c.startAgent(c.cn2)
-		case args[0] == "mariadb":
-			c.loadBackups(command, databases)
-			loadedAt = c.column("SELECT UTC_TIMESTAMP()")[0]
-		case args[0] == "cyborg-dbsync":
-			c.mustRun(runDBSync, "cyborg.conf", args[1:]...)
-		case command == "cyborg-manage host list":
-			c.eventually("every host has reported", func() error {
-				return compareLists("hosts", c.column("SELECT hostname FROM go_cyborg_hosts WHERE reported_at >= ?", loadedAt), []string{"cn1", "cn2"})
-			})
-			c.expectText(c.manage(args[1:]...), "cn1", "cn2")
-			if len(databases) == 0 {
-				c.createLostProfiles()
-			}
-			c.expectUnrestoredServersAreNamed()
-		case command == "cyborg-manage audit --ask-hosts":
-			c.runAuditRemedies()
-		case args[0] == "cyborg-manage":
-			c.manage(args[1:]...)
-		default:
-			c.T.Fatalf("the test cannot run %q", command)
-		}
-		c.verifySafety()
+	r := &restoreRun{cloud: c, databases: databases}
+	p := manual.Open(c.T, "backup.md", r.runPageCommand,
+		"Load the backup", "Let the hosts report", "Give the servers their devices back", "Return to service")
+	p.RunThrough("cyborg-dbsync upgrade")
+	loadedAt := c.column("SELECT UTC_TIMESTAMP()")[0]
+
+	r.conductorConfig = p.TakeConfig()
+	p.RunThrough("restart go-cyborg-agent")
+	c.eventually("every host has reported", func() error {
+		return compareLists("hosts", c.column("SELECT hostname FROM go_cyborg_hosts WHERE reported_at >= ?", loadedAt), []string{"cn1", "cn2"})
+	})
+	c.expectText(p.RunThrough("host list"), "cn1", "cn2")
+
+	if len(databases) == 0 {
+		c.createLostProfiles()
 	}
+	unrestored := c.readAudit().ListUnrestored()
+	for _, s := range c.servers[2:] { // those that were placed after the backup
+		c.expectText(strings.Join(unrestored, " "), s.id)
+	}
+	firstNewServer := c.servers[3]
+	p.Values["compute-1"] = firstNewServer.host.name
+	p.Values[shownDrive] = firstNewServer.data.address
+	p.Values["6"] = strconv.Itoa(len(unrestored))
+	p.RunThrough("audit")
+
+	r.conductorConfig = ""
+	p.RunThrough("start go-cyborg-api")
+	c.waitForHealthyHosts()
+	p.RunThrough("health")
+}
+
+func (r *restoreRun) runPageCommand(args []string) (output string) {
+	switch command := strings.Join(args, " "); {
+	case command == "systemctl stop go-cyborg-api go-cyborg-conductor":
+		r.stopDaemon("api")
+		r.stopDaemon("conductor")
+	case command == "systemctl start go-cyborg-conductor", command == "systemctl restart go-cyborg-conductor":
+		r.startConductor(r.conductorConfig)
+	case command == "systemctl start go-cyborg-api":
+		r.startAPI("")
+	case command == "systemctl restart go-cyborg-agent":
+		r.startAgent(r.cn1)
+		r.startAgent(r.cn2)
+	case args[0] == "mariadb":
+		r.loadBackups(command, r.databases)
+	case args[0] == "cyborg-dbsync":
+		output = r.mustRun(runDBSync, "cyborg.conf", args[1:]...)
+	case command == "cyborg-manage audit --ask-hosts":
+		r.runAuditRemedies()
+	case args[0] == "cyborg-manage":
+		output = r.runManageForPage(args[1:])
+	default:
+		r.T.Fatalf("the test cannot run %q", command)
+	}
+	r.verifySafety()
+	return output
 }
 
 func (c cloud) loadBackups(command string, databases []string) {
@@ -137,7 +159,7 @@ func (c cloud) loadBackups(command string, databases []string) {
 }
 
 func (c cloud) createLostProfiles() {
-	_, rule := c.readBackupPage("Create lost device profiles")
+	rule := c.findInBackupPage("(?s)```yaml\n(.*?) *```")
 	c.Write("recovery.yaml", rule)
 	c.startAPI("[oslo_policy]\npolicy_file = " + c.File("recovery.yaml") + "\n")
 	defer c.stopDaemon("api")
@@ -156,13 +178,6 @@ func (c cloud) readAudit() (report audit.Report) {
 	err := json.NewDecoder(strings.NewReader(output)).Decode(&report)
 	testutil.Must(c.T, errorUnless(err == nil && len(report.Missing) == 0, "audit: %v: %s", err, output))
 	return report
-}
-
-func (c cloud) expectUnrestoredServersAreNamed() {
-	named := strings.Join(c.readAudit().ListUnrestored(), " ")
-	for _, s := range c.servers[2:] { // those that were placed after the backup
-		c.expectText(named, s.id)
-	}
 }
 
 func (c cloud) runAuditRemedies() {

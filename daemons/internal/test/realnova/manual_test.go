@@ -78,19 +78,21 @@ func testInstallPage(c cloud) {
 func testTutorial(c cloud) {
 	p := c.openPage("first-gpu.md", c.cn2)
 	defer p.useOnly()()
-	c.expectText(p.runThrough("cyborg-agent explain"), cardAddresses[0])
-	c.expectText(p.runThrough("device list"), cardAddresses[0], "free")
-	c.expectText(p.runThrough("profile explain"), c.cn2.name)
+	p.runThrough("restart go-cyborg-agent")
+	c.eventually("only the cards are left", func() error {
+		devices := c.column("SELECT uuid FROM devices WHERE hostname = ?", c.cn2.name)
+		return errorUnless(len(devices) == len(cardAddresses), "devices = %v", devices)
+	})
 	p.runThrough("server create")
 	s := p.trackNamedServer("first-gpu", "pci")
 	isAttached := slices.ContainsFunc(cardAddresses, func(address string) bool { return c.cn2.attachedGuest(address) == s.id })
 	testutil.Must(c.T, errorUnless(isAttached, "the guest has no card"))
+	p.useAsExample(s)
+	c.expectText(p.runThrough("server show"), s.id)
 	c.expectText(p.runThrough("arq list"), "Bound", "one-gpu")
-	c.expectText(p.runThrough("device list"), "used", s.id)
 	p.runThrough("server delete")
 	s.expect(deleted, nil)
-	capacity := p.runThrough("capacity")
-	testutil.Must(c.T, errorUnless(regexp.MustCompile(`CUSTOM_PCI +4 +4 +0`).MatchString(capacity), "not all cards are free: %s", capacity))
+	p.runThrough("capacity")
 }
 
 // The fake driver has no PCI passthrough, so the test defines a guest with all cards of the host, as libvirt's driver would.
@@ -138,43 +140,51 @@ func testPortPage(c cloud) {
 func testInspectionPages(c cloud) {
 	s := c.create(alice, "pci", c.cn1)
 	p := c.openPage("fleet.md", c.cn1)
-	p.values["PROFILE"] = "pci"
+	p.useAsExample(s)
+	c.waitForHealthyHosts()
 	c.expectText(p.runThrough("--by project"), c.projects[alice])
 	c.expectText(p.runThrough("host show"), s.id)
-	c.expectText(p.runThrough("profile explain"), "CUSTOM_PCI")
+	c.expectText(p.runThrough("device list"), s.id)
 
-	c.expectText(c.openPage("troubleshooting.md", c.cn1).runThrough("audit"), "findings: 0")
+	// testRecoveryPage checks the example of a finding.
+	maintenance := c.openPage("maintenance.md", c.cn1, "Drain a host", "Audit", "Purge unused ARQs")
+	maintenance.useAsExample(s)
+	c.expectText(maintenance.runThrough("device list"), s.id, "drained")
 
-	p = c.openPage("maintenance.md", c.cn1)
-	c.expectText(p.runThrough("device list"), s.id, "drained")
-	p.runThrough("--dry-run")
-	p.runThrough("arq purge")
+	c.manage("host", "drain", c.cn2.name) // now no host is valid
+	p.values["PROFILE"] = "pci"
+	p.runThrough("profile explain")
+	c.manage("host", "resume", c.cn2.name)
+
+	maintenance.steps.RunRest()
 	c.verify()
 }
 
 func testNVMePages(c cloud) {
-	const address, content = "0000:5e:00.0", "the host's old data"
+	const address, content = shownDrive, "the host's old data"
 	p := c.openPage("nvme.md", c.cn2)
 	defer p.useOnly()()
 	c.stopDaemon(c.cn2.agentName())
 	testutil.Must(c.T, c.cn2.drives.Write(address, []byte(content), 0))
-	p.values["SERIAL"] = "cn2-2"
+	p.values[shownSerial] = p.readSerial(address)
+	p.values["S4CNNX0N800122"] = p.readSerial("0000:5d:00.0")
 	c.expectText(p.runThrough("nvme plan"), address)
-	p.runThrough("nvme status")
+	p.runThrough("restart go-cyborg-agent")
 	drive := c.deviceUUID("cn2_" + address)
 	c.waitForDriveState(drive, "pending_cleaning")
-	p.runThrough("profile create")
+	p.runThrough("nvme adopt")
 	c.waitForDriveState(drive, "available")
+	p.runThrough("profile create")
 	testutil.Must(c.T, errorUnless(!c.cn2.drives.Holds(address, []byte(content)), "the adopted drive was not erased"))
 
 	s := c.create(alice, "nvme", c.cn2)
+	p = c.openPage("certificates.md", c.cn2)
+	p.useAsExample(s)
 	c.delete(s, alice)
 	c.eventually("the erase is recorded", func() error {
 		code, output := c.runCommand(manage.Tool{}.Main, "cyborg.conf", "nvme", "certificate", "--instance", s.id)
 		return errorUnless(code == 0, "%s", output)
 	})
-	p = c.openPage("certificates.md", c.cn2)
-	p.values["SERVER"] = s.id
 	c.expectText(p.runThrough("-o html"), "<html", s.id)
 }
 
@@ -183,15 +193,16 @@ func testDriveRecoveryPage(c cloud) {
 	c.failEvacuation(s, spawnFails, false)
 	data := s.data
 	p := c.openPage("nvme-recovery.md", c.cn1)
-	c.expectText(p.runThrough("nvme list"), s.id)
-	c.expectText(p.runThrough("nvme status"), s.id)
+	p.useAsExample(s)
+	c.expectText(p.runThrough("health"), s.id)
+	c.expectText(c.manage("nvme", "list"), s.id)
+	c.expectText(c.mustRun(c.cn1.agentMain(), c.cn1.agentName()+".conf", "nvme", "status"), s.id)
 
 	// From now on the drive reports that it has erased its blocks, but keeps them.
 	s.data = nil
 	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = true }))
 	testutil.Must(c.T, c.cn1.drives.Write(data.address, bytes.Repeat([]byte{0xa5}, 1<<20), 0))
 	drive := c.deviceUUID(data.device())
-	p.values["DEVICE"] = drive
 	p.runThrough("--discard-data")
 	c.waitForDriveState(drive, "error")
 	p.runThrough("device clean")
@@ -209,7 +220,7 @@ func testRecoveryPage(c cloud) {
 	s := c.create(alice, "mixed", c.cn1)
 	c.failEvacuation(s, spawnFails, false)
 	p := c.openPage("recover.md", c.cn1)
-	p.values["SERVER"] = s.id
+	p.useAsExample(s)
 	p.runThrough("server reboot")
 	s.expect(active, c.cn1)
 	c.waitForNova(s)
@@ -219,8 +230,12 @@ func testRecoveryPage(c cloud) {
 	defer c.startConductor("")
 	orphan := c.create(bob, "pci", c.cn1)
 	_, arqs, _ := c.listARQs(orphan, bob)
+	finding := c.openPage("maintenance.md", c.cn1, "Findings and notes")
+	finding.useAsExample(orphan)
 	c.deleteWhileAPIIsDown(orphan, bob)
 	c.eventually("the allocation is removed", func() error { return compareLists("allocations", c.allocatedDevices(orphan), nil) })
+	_, audit := c.runCommand(manage.Tool{}.Main, "cyborg.conf", "audit", "--settle", "0")
+	finding.steps.ExpectOutput(audit)
 	p.values["ARQ"] = arqs[0].UUID
 	c.expectText(p.runThrough("--orphaned"), arqs[0].UUID)
 	p.runThrough("operation list")
@@ -231,7 +246,9 @@ func testRemovalPage(c cloud) {
 	h := c.cn2
 	p := c.openPage("remove-host.md", h)
 	p.agentConfig = h.agentConfig()
+	p.values[shownProvider] = h.firstCard()
 	defer c.startAgent(h)
+	c.manage("provider", "prune", h.name) // earlier cases leave empty providers
 	p.runThrough("restart go-cyborg-agent")
 	c.eventually("the card is removed", func() error {
 		return compareLists("deployables", c.column("SELECT name FROM deployables WHERE name = ?", h.firstCard()), nil)
@@ -247,7 +264,8 @@ func testRemovalPage(c cloud) {
 
 func testUpgradePage(c cloud) {
 	p := c.openPage("upgrade.md", c.cn1)
-	p.runThrough("online_data_migrations")
+	c.waitForHealthyHosts()
+	p.runThrough("health")
 	for _, h := range c.hosts() {
 		c.T.Cleanup(func() { c.startAgent(h) })
 		c.startDaemon(h.agentName(), h.agentMain(), strings.Replace(h.agentConfig(), "nvme_driver, ", "", 1))
