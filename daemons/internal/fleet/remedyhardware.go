@@ -122,7 +122,7 @@ func (s site) adviseIdentification() (ways remedy.Ways) {
 	for _, a := range s.host.Hardware.ListUnidentified() {
 		identify.Command = append(identify.Command, a.String()+"=CURRENT")
 	}
-	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.LocateDevices, "find out where the devices are"), identify)
+	way := remedy.NewWay(remedy.Always, remedy.Do(remedy.LocateDevices, "compare the host's PCI addresses before and after the change"), identify)
 	return append(ways, way.WithWarning("a wrong answer gives a server another's device"))
 }
 

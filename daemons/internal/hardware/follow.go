@@ -218,8 +218,18 @@ func (f *follower) listRegistrations() []Registration {
 	return all
 }
 
+// listMismatches sorts by address, but a parked function that is unidentified keeps the position of its former address.
+// Operators pair the unidentified functions, in this order, with ascending new addresses.
 func (f *follower) listMismatches() []Mismatch {
 	all := slices.Concat(slices.Collect(maps.Values(f.mismatches)), f.uncleaned, f.promised)
-	slices.SortStableFunc(all, func(x, y Mismatch) int { return x.Address.Compare(y.Address) })
+	positionOf := func(a Address) Address {
+		if r := f.next[a]; r != nil && r.isParked() && f.mismatches[a].Kind == Unidentified {
+			return *r.SeenAt
+		}
+		return a
+	}
+	slices.SortStableFunc(all, func(x, y Mismatch) int {
+		return cmp.Or(positionOf(x.Address).Compare(positionOf(y.Address)), x.Address.Compare(y.Address))
+	})
 	return all
 }

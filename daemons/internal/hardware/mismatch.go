@@ -139,10 +139,13 @@ func newUnidentified(r *Registration, match pci.Match, isOutdated bool) Mismatch
 	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
 }
 
+// isParked reports whether Address is a placeholder, and SeenAt the function's former address.
+func (r *Registration) isParked() bool { return r.SeenAt != nil && r.SeenAt.Domain < r.Address.Domain }
+
 // describeFormerPlace returns a clause with what the stored address does not show, or "".
 func (r *Registration) describeFormerPlace() string {
 	var facts []string
-	if isParked := r.SeenAt != nil && r.SeenAt.Domain < r.Address.Domain; isParked {
+	if r.isParked() {
 		facts = append(facts, "the address "+r.SeenAt.String())
 	}
 	if isBehindPort := strings.Count(r.Path, "/") > 1; isBehindPort {

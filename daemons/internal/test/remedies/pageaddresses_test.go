@@ -46,6 +46,27 @@ func TestAddressPageIdentifiesAnAmbiguousCard(t *testing.T) {
 	})
 }
 
+// The page shows the order of the causes and of the printed command. An operator fills that in with ascending addresses.
+func TestAddressPageListsAParkedCardAtItsFormerPosition(t *testing.T) {
+	h := testcloud.Hardware{
+		Config: selectGPUs(""),
+		Devices: first + "  10de  2330  0302  vfio-pci  0  rev=a1 iommu=1 serial=1652021001\n" +
+			second + "  10de  20b5  0302  vfio-pci  0  rev=a1 iommu=2\n" +
+			third + "  10de  20b5  0302  vfio-pci  0  rev=a1 iommu=3\n",
+	}
+	runReader(t, h, func(r reader) {
+		onParked := r.boot(r.host.Provider(second))
+		onOther := r.boot(r.host.Provider(third))
+		r.changeBootID()
+		r.shiftBuses()
+		r.settle()
+		r.open("pci-addresses.md", "Several cards and a placeholder").RunRest()
+		r.wantNoProblems()
+		r.expectStart(onParked, third)
+		r.expectStart(onOther, "0000:4b:00.0")
+	})
+}
+
 func TestAddressPageGivesACleanCardForOneThatCannotBeLocated(t *testing.T) {
 	runReader(t, describePairWithout("slot|serial", withCleanup), func(r reader) {
 		s := r.renumberUnderServer()
