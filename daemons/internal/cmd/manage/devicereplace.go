@@ -186,15 +186,22 @@ func (s *session) retireReplaced(ctx context.Context, host string, exchanges []i
 		for _, d := range retired.Devices {
 			lines = append(lines, "retired device "+d.UUID)
 			old := retiredDevice{Type: d.Type, Serial: store.SerialOf(d.VendorBoardInfo), Owners: retired.Owners[d.UUID]}
-			for _, line := range old.describeData() {
-				if d.IsSet() { // the other members were cleaned with the new set
-					line = "for each member that was taken out of the host: " + line
-				}
-				lines = append(lines, line)
+			if d.IsSet() {
+				lines = append(lines, old.describeRemovedMembers()...)
+			} else {
+				lines = append(lines, old.describeData()...)
 			}
 		}
 	}
 	return lines, nil
+}
+
+// describeRemovedMembers says whose data leaves with a replaced set. The members that stay were cleaned with the new set.
+func (d retiredDevice) describeRemovedMembers() (lines []string) {
+	for _, o := range d.Owners {
+		lines = append(lines, fmt.Sprintf("the removed cards were not cleaned, and may hold the data of server %s (project %s)", o.Instance, o.Project))
+	}
+	return lines
 }
 
 // nameOldHardware prefers the address of a lost card, because the next report may remove its device.

@@ -185,7 +185,7 @@ func (x *exchange) awaitSuccessor(ctx context.Context, obstacles []string) error
 	if !fits || successor.State == reconcile.StateError {
 		return refusal
 	}
-	return &pendingError{"the new device at " + address + " is not ready yet" + formatObstacles(obstacles)}
+	return &pendingError{"the new device at " + address + " is not free yet; it may need its cleanup and the host's next report" + formatObstacles(obstacles)}
 }
 
 // locateNewHardware returns the address to wait for. For a set it lists the new members, and all members once the set is parked.

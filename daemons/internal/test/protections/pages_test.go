@@ -74,6 +74,23 @@ func TestPCIPageSelectsCardsOnAnUnconfiguredHost(t *testing.T) {
 	})
 }
 
+func TestPCIPageAddsACleanupCommand(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := addPageHost(c)
+		h.Hardware.SimulatesCleanup = true
+		h.Memory.Write(first, "a tenant's data")
+		p := openPage(c, h, "pci.md", "Add a cleanup command")
+		p.Configure(strings.ReplaceAll(p.TakeConfig(), "/usr/local/sbin/scrub-gpus", "/bin/sh"))
+		p.RunRest()
+		h.AwaitPeriod()
+
+		checkFree(c, h.Provider(first), 1)
+		if left := h.Memory.Read(first); left != "" {
+			c.Errorf("the card holds %q, want it cleaned", left)
+		}
+	})
+}
+
 func TestPCIPageSelectsOneOfTwoCardsInEitherWay(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := newOpenHostNamed(c, pageHost)
