@@ -52,18 +52,7 @@ func (t Tool) RootCommand() cli.Command {
 		t.auditLogCommand(),
 		t.capacityCommand(),
 		t.dashboardCommand(),
-		{Use: "device", Short: "Inspect and repair cards, sets and drives", Commands: []cli.Command{
-			t.deviceListCommand(),
-			t.deviceShowCommand(),
-			t.deviceDisableCommand(),
-			t.deviceEnableCommand(),
-			t.deviceCleanCommand(),
-			t.deviceMarkCleanCommand(),
-			t.deviceAcknowledgeCommand(),
-			t.deviceIdentifyCommand(),
-			t.deviceRetireCommand(),
-			t.deviceReplaceCommand(),
-		}},
+		t.deviceCommand(),
 		t.healthCommand(),
 		{Use: "history", Short: "Expire the history that device show prints", Commands: []cli.Command{
 			t.historyPurgeCommand(),
@@ -101,5 +90,20 @@ func (t Tool) RootCommand() cli.Command {
 		{Use: "server", Short: "Find out why a server does not start or build", Commands: []cli.Command{
 			t.serverShowCommand(),
 		}},
+	}}
+}
+
+func (t Tool) deviceCommand() cli.Command {
+	return cli.Command{Use: "device", Short: "Inspect and repair cards, sets and drives", Commands: []cli.Command{
+		t.deviceListCommand(),
+		t.deviceShowCommand(),
+		t.deviceDisableCommand(),
+		t.deviceEnableCommand(),
+		t.deviceCleanCommand(),
+		t.deviceMarkCleanCommand(),
+		t.deviceAcknowledgeCommand(),
+		t.deviceIdentifyCommand(),
+		t.deviceRetireCommand(),
+		t.deviceReplaceCommand(),
 	}}
 }
