@@ -3,13 +3,10 @@ package instances
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -256,38 +253,4 @@ func (r Restorer) dropAllocations(ctx context.Context, instance string, provider
 	}
 	maps.DeleteFunc(have.Providers, func(id string, _ placement.Resources) bool { return slices.Contains(providers, id) })
 	return r.writeAllocation(ctx, instance, allocationRepair{want: have, isChange: true})
-}
-
-// withholdExposed disables the devices that the server may be using without an ARQ. Only an operator enables them again.
-func (r *restoration) withholdExposed(ctx context.Context) (err error) {
-	for _, d := range r.exposed {
-		if failed := r.disableDevice(ctx, d); failed != nil {
-			err = errors.Join(err, fmt.Errorf("withhold device %s: %w", d.UUID, failed))
-		} else {
-			r.Withheld = append(r.Withheld, d.UUID)
-		}
-	}
-	return err
-}
-
-func (r *restoration) disableDevice(ctx context.Context, d *reconcile.Device) error {
-	isEnabled := d.Status != reconcile.StatusMaintaining
-	r.IsChange = r.IsChange || isEnabled
-	if r.DryRun {
-		return nil
-	}
-	if isEnabled {
-		entry := r.Audit
-		entry.ID, entry.Subject = uuid.NewString(), d.UUID
-		entry.Detail = strings.TrimSuffix("disabled, because instance "+r.server.ID+" may use it without an ARQ: "+r.Audit.Detail, ": ")
-		if err := r.Store.AppendAudit(ctx, entry); err != nil {
-			return err
-		}
-	}
-	if isEnabled || d.IsSet() { // a set must stay disabled when its disabled member is enabled
-		if _, err := r.Store.SetDeviceStatus(ctx, d.UUID, reconcile.StatusMaintaining); err != nil {
-			return err
-		}
-	}
-	return r.Capacity.ApplyDeviceChange(ctx, d.UUID, nil)
 }

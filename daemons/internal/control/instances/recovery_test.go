@@ -211,9 +211,7 @@ func (r *recovery) wantRecovered() {
 			r.Errorf("server %s has ARQs for %v, want %v", g.ID, listHandles(g.Server), g.handles)
 		}
 	}
-	if exposed := r.listExposed(); len(exposed) > 0 {
-		r.Errorf("used units of %v are schedulable", exposed)
-	}
+	r.wantNothingExposed()
 }
 
 func TestRandomHistoriesAreRecoveredExactly(t *testing.T) {

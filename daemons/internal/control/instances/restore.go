@@ -138,7 +138,9 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	return nil
 }
 
-// readIdleServer returns a server that is on a host and that Nova is not working on.
+var errServerBusy = errors.New("the server may still be in an operation")
+
+// readIdleServer returns a server that is on a host and that Nova is not working on. With errServerBusy, it also returns the server.
 func (r Restorer) readIdleServer(ctx context.Context, instance string) (server nova.Server, warnings []string, err error) {
 	if r.Cloud.Nova == nil {
 		return server, nil, errNoNova
@@ -162,8 +164,8 @@ func (r Restorer) readIdleServer(ctx context.Context, instance string) (server n
 	case decision != arq.KeepOnHost && decision != arq.KeepBusy:
 		return server, nil, fmt.Errorf("%s; delete leftover ARQs with cyborg-manage arq release", decision)
 	case decision == arq.KeepBusy, mayBeFinishing && server.Status != "ERROR":
-		return server, nil, fmt.Errorf("the server may still be in an operation (task state %q); wait for it, or if it is stuck"+
-			" run openstack server set --state error %s", server.Task, server.ID)
+		return server, nil, fmt.Errorf("%w (task state %q); wait for it, or if it is stuck"+
+			" run openstack server set --state error %s", errServerBusy, server.Task, server.ID)
 	}
 	if last.IsOpen() {
 		warnings = append(warnings, fmt.Sprintf("Nova still lists the evacuation as %s: at its next start, nova-compute on %s destroys the guest"+
@@ -172,11 +174,8 @@ func (r Restorer) readIdleServer(ctx context.Context, instance string) (server n
 	return server, warnings, nil
 }
 
-// planDevices takes the devices from the server's record, or else rebuilds it.
-func (r *restoration) planDevices(ctx context.Context) (err error) {
-	if r.server, r.Warnings, err = r.readIdleServer(ctx, r.Instance); err != nil {
-		return err
-	}
+// readEvidence reads what the database and Placement say about the server and its host.
+func (r *restoration) readEvidence(ctx context.Context) (err error) {
 	r.Host = nodeOf(r.server)
 	if r.tree, err = r.Cloud.Placement.Tree(ctx, r.Host); err != nil {
 		return err
@@ -194,11 +193,24 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if r.record, err = r.readRecord(ctx, r.server, r.tree); err != nil {
 		return err
 	}
-	if r.site, err = r.readHost(ctx, r.Host); err != nil {
+	r.site, err = r.readHost(ctx, r.Host)
+	return err
+}
+
+// planDevices takes the devices from the server's record, or else rebuilds it.
+func (r *restoration) planDevices(ctx context.Context) (err error) {
+	r.server, r.Warnings, err = r.readIdleServer(ctx, r.Instance)
+	if errors.Is(err, errServerBusy) {
+		return errors.Join(err, r.findExposedOfBusyServer(ctx))
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.readEvidence(ctx); err != nil {
 		return err
 	}
 	if err := r.checkDrivesAreStored(ctx); err != nil {
-		return err
+		return errors.Join(err, r.findExposed(ctx))
 	}
 	if err := r.resolveSpares(ctx); err != nil {
 		return err
