@@ -91,12 +91,7 @@ func (r *restoration) checkOmittedCards() error {
 // checkUnrecordedAllocations refuses to take an allocation from a device that the server may use. That would undo a
 // replacement, and offer the device to other servers.
 func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
-	omitsRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool {
-		return !slices.ContainsFunc(listHandles(host.Devices), func(h *reconcile.Handle) bool {
-			return h.UUID == a.HandleUUID && slices.ContainsFunc(r.Devices, namesHandle(*h))
-		})
-	})
-	isRecordConfirmed := len(r.Devices) > 0 && !omitsRecorded
+	isRecordConfirmed := r.isRecordConfirmed()
 	for _, d := range host.Devices {
 		if hasNamedDeployable(&d, r.Spares) {
 			continue
@@ -110,6 +105,49 @@ func (r *restoration) checkUnrecordedAllocations(host *store.Host) error {
 		}
 	}
 	return nil
+}
+
+// isRecordConfirmed reports whether the operator names all recorded devices.
+func (r *restoration) isRecordConfirmed() bool {
+	omitsRecorded := slices.ContainsFunc(r.record.devices, func(a store.BindRecord) bool {
+		return !slices.ContainsFunc(listHandles(r.site.Devices), func(h *reconcile.Handle) bool {
+			return h.UUID == a.HandleUUID && slices.ContainsFunc(r.Devices, namesHandle(*h))
+		})
+	})
+	return len(r.Devices) > 0 && !omitsRecorded
+}
+
+// findUnrecordedMdev returns a mediated device in the server's definition whose card the database has never given it, or "".
+// It relies on [restoration.findRival] to have asked the host.
+func (r *restoration) findUnrecordedMdev(ctx context.Context) (string, error) {
+	defined := r.view.Guests[strings.ToLower(r.server.ID)]
+	if len(defined) == 0 || r.isRecordConfirmed() {
+		return "", nil
+	}
+	history, err := r.Store.BindHistory(ctx, r.server.ID)
+	if err != nil {
+		return "", err
+	}
+	candidates := slices.DeleteFunc(slices.Clone(r.site.Devices), func(d reconcile.Device) bool {
+		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
+		return wasBound || r.site.isDead(&d)
+	})
+	for _, h := range listHandles(candidates) {
+		if h.Type == arq.HandleMDEV && slices.ContainsFunc(defined, namesHandle(*h)) {
+			return h.UUID, nil
+		}
+	}
+	return "", nil
+}
+
+// checkDefinedMdevs refuses a record that lacks a mediated device of the server's definition. Unlike a PCI function, such a
+// device is not protected by the agent's reports.
+func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
+	mdev, err := r.findUnrecordedMdev(ctx)
+	if err != nil || mdev == "" {
+		return err
+	}
+	return refuse("its libvirt definition has mediated device %s, which its record lacks; name all its devices with --device", mdev)
 }
 
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.
@@ -162,16 +200,21 @@ func (r *restoration) readView(ctx context.Context) {
 
 // rebuildReplaced is [restoration.rebuild] after a lost replacement. The drives that the server has left keep their data.
 func (r *restoration) rebuildReplaced(ctx context.Context) error {
-	r.record.isOutdated = true
-	// The allocation of a recorded device may be as old as the record.
-	units := maps.Clone(r.record.units)
-	maps.DeleteFunc(units, func(provider string, _ int) bool { return !r.record.hasUnrecordedUnits(provider) })
-	r.record.units = units
+	r.markRecordOutdated()
 	if err := r.rebuild(ctx); err != nil {
 		return err
 	}
 	r.markReplaced()
 	return r.checkOmittedCards()
+}
+
+// markRecordOutdated keeps only the evidence that is newer than the record.
+func (r *restoration) markRecordOutdated() {
+	r.record.isOutdated = true
+	// The allocation of a recorded device may be as old as the record.
+	units := maps.Clone(r.record.units)
+	maps.DeleteFunc(units, func(provider string, _ int) bool { return !r.record.hasUnrecordedUnits(provider) })
+	r.record.units = units
 }
 
 // markReplaced protects the data on the recorded drives that the plan lacks.

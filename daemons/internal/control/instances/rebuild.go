@@ -20,12 +20,16 @@ func (r *restoration) rebuild(ctx context.Context) error {
 	if len(facts.Devices) == 0 {
 		return refuse("host %s has not reported any device; start its cyborg-agent", r.Host)
 	}
+	if err := r.checkNames(ctx, r.Devices); err != nil {
+		return err
+	}
 	c, err := r.collectClues(ctx, facts.Devices)
 	if err != nil {
 		return err
 	}
 	hasProfile := c.profile.Name == r.server.Flavor.Profile()
 	r.exposed = c.listExposed(hasProfile)
+	r.hasListedExposed = true
 	for _, d := range facts.Devices {
 		if d.Status == reconcile.StatusMaintaining {
 			r.Disabled = append(r.Disabled, d.UUID)
@@ -69,9 +73,6 @@ func (r *restoration) rebuild(ctx context.Context) error {
 
 func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Device) (c clues, err error) {
 	c = clues{instance: strings.ToLower(r.server.ID), devices: devices, units: r.record.units, named: slices.Clone(r.Devices)}
-	if err := r.checkNames(ctx, r.Devices); err != nil {
-		return c, err
-	}
 	if c.profiles, err = r.Store.Profiles(ctx); err != nil {
 		return c, err
 	}

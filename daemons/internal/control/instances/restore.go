@@ -68,8 +68,9 @@ type restoration struct {
 	hasView bool               // the host has been asked
 	planned []reconcile.Handle // the attach handles of a rebuilt plan
 
-	isViewPartial bool // the host gave no complete answer
-	hasParked     bool // a stored drive makes way for one of the server
+	isViewPartial    bool // the host gave no complete answer
+	hasParked        bool // a stored drive makes way for one of the server
+	hasListedExposed bool // a rebuild has set exposed
 }
 
 // Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
@@ -209,8 +210,16 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if err := r.readEvidence(ctx); err != nil {
 		return err
 	}
-	if err := r.checkDrivesAreStored(ctx); err != nil {
+	err = r.planFromEvidence(ctx)
+	if err != nil && !r.hasListedExposed {
 		return errors.Join(err, r.findExposed(ctx))
+	}
+	return err
+}
+
+func (r *restoration) planFromEvidence(ctx context.Context) error {
+	if err := r.checkDrivesAreStored(ctx); err != nil {
+		return err
 	}
 	if err := r.resolveSpares(ctx); err != nil {
 		return err
@@ -224,6 +233,9 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	}
 	if wasReplaced {
 		return r.rebuildReplaced(ctx)
+	}
+	if err := r.checkDefinedMdevs(ctx); err != nil {
+		return err
 	}
 	return r.planRecorded(ctx)
 }

@@ -30,7 +30,11 @@ func (r *restoration) findExposedOfBusyServer(ctx context.Context) error {
 // those are at risk.
 func (r *restoration) findExposed(ctx context.Context) error {
 	if !r.record.needsRebuild() {
-		return nil
+		isSuspected, err := r.isReplacementSuspected(ctx)
+		if err != nil || !isSuspected {
+			return err
+		}
+		r.markRecordOutdated()
 	}
 	c, err := r.collectClues(ctx, r.site.Devices)
 	if err != nil {
@@ -44,8 +48,25 @@ func (r *restoration) findExposed(ctx context.Context) error {
 	}
 	if identified, err := c.identify(); err == nil {
 		r.exposed = slices.DeleteFunc(r.exposed, func(d *reconcile.Device) bool { return !r.hasUnprotectedHandle(d, identified) })
+	} else if r.explainNoARQs() != nil {
+		r.exposed = nil
 	}
 	return nil
+}
+
+// isReplacementSuspected reports whether Placement or the host suggests that the server has a device that its record lacks.
+// The operator's names are no evidence, because they may be mistyped.
+func (r *restoration) isReplacementSuspected(ctx context.Context) (bool, error) {
+	if rival, err := r.findRival(ctx); rival != nil || err != nil {
+		return rival != nil, err
+	}
+	for _, d := range r.site.Devices {
+		if slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool { return r.mayUseUnrecorded(&d, &p) }) {
+			return true, nil
+		}
+	}
+	mdev, err := r.findUnrecordedMdev(ctx)
+	return mdev != "", err
 }
 
 // hasUnprotectedHandle reports whether a device has one of the identified handles, and the server's reported definition does not
