@@ -291,7 +291,7 @@ func TestDoubtAboutOneModelDoesNotSpreadToAnotherAfterAShiftUnderAnEarlierReleas
 		b.renumberUnderEarlierRelease(map[string]string{"1b": "4b", "2b": "1b", "3b": "5b"})
 		b.upgrade()
 		b.wantFree()
-		b.wantProblem("slot 1 may now be 0000:1b:00.0 or 0000:4b:00.0 find", "slot 3 may now be 0000:1b:00.0 or 0000:5b:00.0 find")
+		b.wantProblem("slot 1 may now be 0000:1b:00.0 or 0000:4b:00.0 compare", "slot 3 may now be 0000:1b:00.0 or 0000:5b:00.0 compare")
 	})
 }
 

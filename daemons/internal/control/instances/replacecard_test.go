@@ -88,7 +88,7 @@ func TestReplaceNamesTheNewMemberOfASet(t *testing.T) {
 		b.swapHardware("serial=old", "serial=new")
 		out := b.Manage("device", "replace", "cn1", onBus("1c"))
 		text := out.Stdout + out.Stderr + b.Manage("audit-log").Stdout
-		for _, want := range []string{"a new set with " + onBus("1c"), "new hardware at " + onBus("1c"), "each member that was taken out"} {
+		for _, want := range []string{"a new set with " + onBus("1c"), "new hardware at " + onBus("1c"), "the removed cards were not cleaned"} {
 			if !strings.Contains(text, want) {
 				b.Errorf("the output and the audit log are %s, want %q", text, want)
 			}
