@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -134,40 +135,46 @@ const joinUsedHandles = " JOIN attach_handles h ON h.deployable_id = p.id WHERE 
 // former holder. Those are the handles of its device, and all handles of a host with a topology. A report of new devices
 // can thus skip calling [Store.Fleet] for each deployable. A host that has unusable functions is always returned.
 func (s *Store) FindUsedHost(ctx context.Context, deployable string) (host string, err error) {
-	var own struct {
-		Host   string `db:"hostname"`
-		IsUsed bool   `db:"is_used"`
-	}
-	err = s.readWithoutTx(ctx, "FindUsedHost", func(t *tx) error {
+	var use hostUse
+	err = s.readWithoutTx(ctx, "FindUsedHost", func(t *tx) (err error) {
 		if extended, err := t.hasExtensions(ctx); !extended {
 			return err
 		}
-		found, err := t.selectOne(ctx, &own, "SELECT d.hostname, EXISTS (SELECT 1 FROM deployables p"+joinUsedHandles+" AND p.device_id = d.id) AS is_used"+
-			" FROM deployables q JOIN devices d ON d.id = q.device_id WHERE q.name = ? ORDER BY q.id LIMIT 1", deployable)
-		if found && !own.IsUsed {
-			own.IsUsed, err = t.isTopologyUsed(ctx, own.Host)
+		// A first report asks for each deployable. Their names usually begin with that of the host, so one statement suffices.
+		likelyHost, _, _ := strings.Cut(deployable, "_")
+		use, err = t.readHostUse(ctx, deployable, likelyHost)
+		if err == nil && use.Host != likelyHost {
+			use, err = t.readHostUse(ctx, deployable, use.Host)
 		}
 		return err
 	})
-	if err != nil || !own.IsUsed {
+	if err != nil || !use.IsUsed {
 		return "", err
 	}
-	return own.Host, nil
+	return use.Host, nil
 }
 
-// isTopologyUsed reports whether a host has a topology, and also a used handle or an unusable function. It takes one
-// statement, because a first report asks for each deployable.
-func (t *tx) isTopologyUsed(ctx context.Context, host string) (isUsed bool, err error) {
+type hostUse struct {
+	Host   string `db:"hostname"`
+	IsUsed bool   `db:"is_used"`
+}
+
+// readHostUse returns the host of a deployable. IsUsed is valid only if that is the given host, which is a parameter because
+// the tables cannot be joined by name; see [hostTable].
+func (t *tx) readHostUse(ctx context.Context, deployable, host string) (use hostUse, err error) {
 	hasHardwareTable, err := t.hasVersion(ctx, hardwareVersion)
 	if err != nil {
-		return false, err
+		return use, err
 	}
-	condition := "EXISTS (SELECT 1 FROM devices d JOIN deployables p ON p.device_id = d.id" + joinUsedHandles + " AND d.hostname = ?)"
-	args := []any{host}
+	const isDeviceUsed = "EXISTS (SELECT 1 FROM deployables p" + joinUsedHandles + " AND p.device_id = d.id)"
+	const hasTopology = "EXISTS (SELECT 1 FROM go_cyborg_topologies WHERE hostname = ?)"
+	isHostUsed := "EXISTS (SELECT 1 FROM devices o JOIN deployables p ON p.device_id = o.id" + joinUsedHandles + " AND o.hostname = ?)"
+	args := []any{host, host}
 	if hasHardwareTable {
-		condition += " OR EXISTS (" + selectUnusableHost + ")"
+		isHostUsed += " OR EXISTS (" + selectUnusableHost + ")"
 		args = append(args, host)
 	}
-	_, err = t.selectOne(ctx, &isUsed, "SELECT "+condition+" FROM go_cyborg_topologies WHERE hostname = ?", append(args, host)...)
-	return isUsed, err
+	_, err = t.selectOne(ctx, &use, "SELECT d.hostname, "+isDeviceUsed+" OR ("+hasTopology+" AND ("+isHostUsed+")) AS is_used"+
+		" FROM deployables q JOIN devices d ON d.id = q.device_id WHERE q.name = ? ORDER BY q.id LIMIT 1", append(args, deployable)...)
+	return use, err
 }
