@@ -163,11 +163,12 @@ func (s *Store) SearchAuditLog(ctx context.Context, f AuditFilter) ([]AuditEntry
 		if err != nil {
 			return nil, err
 		}
-		isOnHost := "subject = ? OR subject IN (SELECT d.uuid FROM devices d WHERE d.hostname = ?)"
+		subject := s.d.uncollated("subject")
+		isOnHost := "subject = ? OR " + subject + " IN (SELECT " + s.d.uncollated("d.uuid") + " FROM devices d WHERE d.hostname = ?)"
 		args = append(args, f.Host, f.Host)
 		if hasEvents {
-			isOnHost += " OR uuid IN (SELECT e.uuid FROM go_cyborg_events e WHERE e.hostname = ?)" +
-				" OR subject IN (SELECT e.device_uuid FROM go_cyborg_events e WHERE e.hostname = ? AND e.device_uuid <> '')"
+			isOnHost += " OR " + s.d.uncollated("uuid") + " IN (SELECT " + s.d.uncollated("e.uuid") + " FROM go_cyborg_events e WHERE e.hostname = ?)" +
+				" OR " + subject + " IN (SELECT " + s.d.uncollated("e.device_uuid") + " FROM go_cyborg_events e WHERE e.hostname = ? AND e.device_uuid <> '')"
 			args = append(args, f.Host, f.Host)
 		}
 		query += " AND (" + isOnHost + ")"

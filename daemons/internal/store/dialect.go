@@ -124,7 +124,7 @@ func (d dialect) blobText(column string) string {
 	return "COALESCE(" + column + ", '')"
 }
 
-// uncollated returns a string expression in a form that a UNION can combine with strings of any table.
+// uncollated returns a string expression in a form that a UNION or an exact comparison can combine with strings of any table.
 func (d dialect) uncollated(expression string) string {
 	if d.name == "mysql" {
 		return "CAST(" + expression + " AS BINARY)"

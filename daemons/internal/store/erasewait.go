@@ -60,7 +60,7 @@ type EraseCandidate struct {
 func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyborg.DataOwner) (c EraseCandidate, err error) {
 	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
 		c = EraseCandidate{State: d.State, IsDrive: d.Type == arq.DeviceTypeNVMe, Attempt: d.Attempt}
-		if err := t.addHardwareObstacles(ctx, &c, device, owners); err != nil {
+		if err := t.addHardwareObstacles(ctx, &c, d.Host, device, owners); err != nil {
 			return err
 		}
 		for _, o := range owners {
@@ -74,9 +74,7 @@ func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyb
 		if err := d.checkPending(); err != nil {
 			return err
 		}
-		if _, err := t.selectOne(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
-			return err
-		}
+		c.Host = d.Host
 		if err := t.addHeldDevices(ctx, &c, d); err != nil {
 			return err
 		}

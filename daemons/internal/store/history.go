@@ -268,7 +268,7 @@ func (r *historyReader) readDeviceRecords(ctx context.Context) (records deviceRe
 	}
 	query := selectAuditEntries + " a WHERE subject IN ?"
 	if r.hasEvents {
-		query += " AND NOT EXISTS (SELECT 1 FROM go_cyborg_events e WHERE e.uuid = a.uuid)"
+		query += " AND NOT EXISTS (SELECT 1 FROM go_cyborg_events e WHERE e.uuid = " + r.t.s.d.uncollated("a.uuid") + ")"
 	}
 	err = selectAllIn(ctx, r.t, &records.actions, query+" ORDER BY created_at, id", devices)
 	return records, err

@@ -236,6 +236,7 @@ func (t *tx) applyOperatorEvent(ctx context.Context, d lockedDrive, e nvme.Event
 type lockedDrive struct {
 	ID      int64
 	UUID    string
+	Host    string
 	Type    string
 	State   nvme.State
 	Handle  arq.Handle // the device's first handle
@@ -267,12 +268,13 @@ func (s *Store) withLockedDrive(ctx context.Context, op, device, attempt string,
 func (t *tx) lockDrive(ctx context.Context, device string) (lockedDrive, error) {
 	var row struct {
 		ID           int64   `db:"id"`
+		Host         string  `db:"hostname"`
 		Type         string  `db:"type"`
 		State        *string `db:"device_state"`
 		NeedsCleanup bool    `db:"needs_cleanup"`
 	}
-	found, err := t.lockOne(ctx, &row, "id, `type`, device_state, "+needsCleanup+" AS needs_cleanup", "devices d", "uuid = ?", device)
-	d := lockedDrive{ID: row.ID, UUID: device, Type: row.Type, State: nvme.State(value(row.State))}
+	found, err := t.lockOne(ctx, &row, "id, hostname, `type`, device_state, "+needsCleanup+" AS needs_cleanup", "devices d", "uuid = ?", device)
+	d := lockedDrive{ID: row.ID, UUID: device, Host: row.Host, Type: row.Type, State: nvme.State(value(row.State))}
 	switch {
 	case err != nil:
 		return lockedDrive{}, err

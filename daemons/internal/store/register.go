@@ -163,22 +163,18 @@ func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardw
 		return nil, false, err
 	}
 	listed := map[int64]hardware.Address{}
+	var likelyHost string
 	for _, q := range bound {
 		if q.Handle == nil {
 			continue
 		}
 		if address, ok := hardware.ParseAddress(q.Handle.Info.String()); ok {
 			listed[q.Handle.ID] = address
+			likelyHost = q.Hostname
 		}
 	}
-	var rows []struct { // one statement, so that a move cannot come between the address and the status
-		ID     int64   `db:"id"`
-		Info   string  `db:"attach_info"`
-		Status *string `db:"status"`
-	}
-	if err := selectAllIn(ctx, t, &rows, "SELECT h.id, h.attach_info, w.status FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
-		" JOIN devices d ON d.id = p.device_id LEFT JOIN go_cyborg_hardware w ON w.hostname = d.hostname AND w.has_unusable = TRUE"+
-		" WHERE h.id IN ? ORDER BY h.id", slices.Collect(maps.Keys(listed))); err != nil {
+	rows, err := t.readHandleStatuses(ctx, slices.Collect(maps.Keys(listed)), likelyHost)
+	if err != nil {
 		return nil, false, err
 	}
 	for _, row := range rows {
@@ -192,14 +188,48 @@ func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardw
 	return nil, hasMoved, nil
 }
 
+// handleStatus is an attach handle with the hardware status of its host, if that has unusable functions.
+type handleStatus struct {
+	ID     int64   `db:"id"`
+	Info   string  `db:"attach_info"`
+	Host   string  `db:"hostname"`
+	Status *string `db:"status"`
+}
+
+// readHandleStatuses reads a handle's address and its host's status in one statement, so that a move cannot come between them.
+// The tables cannot be joined by name (see [hostTable]), so it tries the given host, and repeats the statement for any other.
+func (t *tx) readHandleStatuses(ctx context.Context, handles []int64, host string) (statuses []handleStatus, err error) {
+	for len(handles) > 0 {
+		count := min(len(handles), maxIn)
+		list, ids := buildInList(handles[:count])
+		handles = slices.Clone(handles[count:])
+		var rows []handleStatus
+		if err := t.selectAll(ctx, &rows, "SELECT h.id, h.attach_info, d.hostname, w.status FROM attach_handles h"+
+			" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id"+
+			" LEFT JOIN go_cyborg_hardware w ON w.hostname = ? AND w.has_unusable = TRUE"+
+			" WHERE h.id IN "+list+" ORDER BY h.id", append([]any{host}, ids...)...); err != nil {
+			return nil, err
+		}
+		tried := host
+		for _, row := range rows {
+			if row.Host == tried {
+				statuses = append(statuses, row)
+				continue
+			}
+			handles = slices.Insert(handles, 0, row.ID)
+			host = row.Host
+		}
+	}
+	return statuses, nil
+}
+
 // addHardwareObstacles sets what the hardware status of a device's host holds against its cleanup.
-func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device string, owners []cyborg.DataOwner) error {
+func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, host, device string, owners []cyborg.DataOwner) error {
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
 		return err
 	}
 	var text *string
-	found, err := t.selectOne(ctx, &text, "SELECT w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
-		" WHERE d.uuid = ?", device)
+	found, err := t.selectOne(ctx, &text, "SELECT status FROM go_cyborg_hardware WHERE hostname = ?", host)
 	status := decodeStatus(text)
 	c.IsStatusUnreadable = status.Damage != "" && c.State != nvme.Cleaning // a running erase has passed this check
 	if !found || !status.RestrictsBinds() {

@@ -103,14 +103,14 @@ func (t *tx) readGuestWithoutARQ(ctx context.Context, q arq.Request) (_ *Host, o
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
 		return nil, own, err
 	}
-	var row struct {
-		Host   string  `db:"hostname"`
-		Status *string `db:"status"`
+	if q.Handle == nil {
+		return nil, own, nil
 	}
-	if found, err := t.selectOne(ctx, &row, "SELECT w.hostname, w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
-		" WHERE d.id = ? AND w.has_unusable = TRUE", q.Device.ID); !found {
+	rows, err := t.readHandleStatuses(ctx, []int64{q.Handle.ID}, q.Hostname)
+	if err != nil || len(rows) == 0 {
 		return nil, own, err
 	}
+	row := rows[0]
 	guests := decodeStatus(row.Status).Guests
 	i := slices.IndexFunc(guests, func(g hardware.Guest) bool { return strings.EqualFold(g.Instance, q.InstanceUUID) })
 	if i < 0 || len(guests) == 1 {

@@ -44,11 +44,29 @@ func engines(t testing.TB) map[string]string {
 		if err := s.Upgrade(context.Background(), store.Head); err != nil {
 			t.Fatal(err)
 		}
+		if s.Engine() == "mysql" {
+			mixCollations(t, s)
+		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return urls
+}
+
+// mixCollations gives each extension table its own collation, as if the server's default had changed between upgrades.
+// MySQL then refuses to compare the strings of different tables.
+func mixCollations(t testing.TB, s *store.Store) {
+	t.Helper()
+	const listTables = "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'go_cyborg_%'"
+	languages := strings.Fields("unicode icelandic latvian romanian slovenian polish estonian spanish swedish persian esperanto hungarian" +
+		" sinhala german2 unicode_520 vietnamese")
+	for i, row := range query(t, s.Raw(), listTables+" ORDER BY table_name") {
+		collation := "utf8_" + languages[i%len(languages)] + "_ci"
+		if _, err := s.Raw().Exec("ALTER TABLE " + *row[0] + " CONVERT TO CHARACTER SET utf8 COLLATE " + collation); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // freshDatabase creates a database on the server that a URL names, dropped

@@ -83,6 +83,7 @@ func testCensusMovesDevices(t *testing.T, target Target) {
 	f.saveCensus(map[uint8]string{0x2b: "b", 0x4b: "c"}) // the bound card is gone, and its neighbor has its address
 	parked, err := f.Request(f.ctx, bound.UUID)
 	f.ok(err)
+	parked.Hostname = "the-name-in-nova"
 	m, _, err := f.FindWrongDevice(f.ctx, []arq.Request{parked})
 	if err != nil || m == nil || m.Kind != hardware.Displaced || m.Address.Domain != 0xffff {
 		t.Errorf("FindWrongDevice() of an absent card = %v, %v, want it parked", m, err)
