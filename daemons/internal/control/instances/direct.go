@@ -59,7 +59,7 @@ func (r *record) splitAllocation(flavor nova.Flavor, tree reconcile.Tree) {
 func (r *restoration) explainNoARQs() error {
 	flavor := r.server.Flavor
 	switch {
-	case flavor.Profile() != "", len(r.record.units) > 0:
+	case flavor.Profile() != "", len(r.record.units) > 0, len(r.record.devices) > 0:
 		return nil
 	case len(r.record.direct) > 0:
 		direct := r.record.direct[0]

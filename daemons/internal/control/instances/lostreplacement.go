@@ -118,8 +118,10 @@ func (r *restoration) isRecordConfirmed() bool {
 }
 
 // findUnrecordedMdev returns a mediated device in the server's definition whose card the database has never given it, or "".
-// It relies on [restoration.findRival] to have asked the host.
 func (r *restoration) findUnrecordedMdev(ctx context.Context) (string, error) {
+	if slices.ContainsFunc(r.record.devices, r.mayBeMediated) {
+		r.readView(ctx)
+	}
 	defined := r.view.Guests[strings.ToLower(r.server.ID)]
 	if len(defined) == 0 || r.isRecordConfirmed() {
 		return "", nil
@@ -140,6 +142,13 @@ func (r *restoration) findUnrecordedMdev(ctx context.Context) (string, error) {
 	return "", nil
 }
 
+// mayBeMediated reports whether a recorded attach handle is that of a mediated device, or no longer exists.
+func (r *restoration) mayBeMediated(a store.BindRecord) bool {
+	handles := listHandles(r.site.Devices)
+	i := slices.IndexFunc(handles, func(h *reconcile.Handle) bool { return h.UUID == a.HandleUUID })
+	return i < 0 || handles[i].Type == arq.HandleMDEV
+}
+
 // checkDefinedMdevs refuses a record that lacks a mediated device of the server's definition. Unlike a PCI function, such a
 // device is not protected by the agent's reports.
 func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
@@ -147,7 +156,8 @@ func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
 	if err != nil || mdev == "" {
 		return err
 	}
-	return refuse("its libvirt definition has mediated device %s, which its record lacks; name all its devices with --device", mdev)
+	return refuse("its libvirt definition has mediated device %s, which its record lacks; end any problem address_changed, "+
+		"and name all its devices with --device", mdev)
 }
 
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.
@@ -210,6 +220,7 @@ func (r *restoration) rebuildReplaced(ctx context.Context) error {
 
 // markRecordOutdated keeps only the evidence that is newer than the record.
 func (r *restoration) markRecordOutdated() {
+	r.protected = r.listAllocatedARQs()
 	r.record.isOutdated = true
 	// The allocation of a recorded device may be as old as the record.
 	units := maps.Clone(r.record.units)

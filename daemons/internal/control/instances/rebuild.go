@@ -28,7 +28,7 @@ func (r *restoration) rebuild(ctx context.Context) error {
 		return err
 	}
 	hasProfile := c.profile.Name == r.server.Flavor.Profile()
-	r.exposed = c.listExposed(hasProfile)
+	r.exposed = slices.DeleteFunc(c.listExposed(hasProfile), r.isFullyProtected)
 	r.hasListedExposed = true
 	for _, d := range facts.Devices {
 		if d.Status == reconcile.StatusMaintaining {

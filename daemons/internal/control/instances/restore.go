@@ -67,6 +67,9 @@ type restoration struct {
 	view    HostView
 	hasView bool               // the host has been asked
 	planned []reconcile.Handle // the attach handles of a rebuilt plan
+	// protected lists the bound ARQs that have an allocation. It is set only if a replacement has outdated the record, because
+	// other servers can take the devices of ARQs that predate an unshelve or an evacuation.
+	protected []arq.Request
 
 	isViewPartial    bool // the host gave no complete answer
 	hasParked        bool // a stored drive makes way for one of the server

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -41,7 +42,7 @@ func (r *restoration) findExposed(ctx context.Context) error {
 		return err
 	}
 	hasProfile := c.profile.Name == r.server.Flavor.Profile()
-	r.exposed = c.listExposed(hasProfile)
+	r.exposed = slices.DeleteFunc(c.listExposed(hasProfile), r.isFullyProtected)
 	// The operator's names have not been checked yet, so they rule out no device.
 	if !hasProfile || len(r.Devices) > 0 {
 		return nil
@@ -60,6 +61,9 @@ func (r *restoration) isReplacementSuspected(ctx context.Context) (bool, error) 
 	if rival, err := r.findRival(ctx); rival != nil || err != nil {
 		return rival != nil, err
 	}
+	if r.isRecordQuestioned(r.site.Host) {
+		r.readView(ctx)
+	}
 	for _, d := range r.site.Devices {
 		if slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool { return r.mayUseUnrecorded(&d, &p) }) {
 			return true, nil
@@ -69,8 +73,25 @@ func (r *restoration) isReplacementSuspected(ctx context.Context) (bool, error) 
 	return mdev != "", err
 }
 
-// hasUnprotectedHandle reports whether a device has one of the identified handles, and the server's reported definition does not
-// keep other servers from that handle.
+// listAllocatedARQs returns the server's bound ARQs whose units Placement gives it.
+func (r *restoration) listAllocatedARQs() (allocated []arq.Request) {
+	bound := filterBound(r.plan.Current)
+	for _, q := range bound {
+		if q.Handle != nil && r.record.units[q.DeviceRPUUID] >= countRequests(bound, q.DeviceRPUUID) {
+			allocated = append(allocated, q)
+		}
+	}
+	return allocated
+}
+
+// isFullyProtected reports whether the server has an ARQ and an allocation for every unit of a device.
+func (r *restoration) isFullyProtected(d *reconcile.Device) bool {
+	hasOtherUnits := func(p reconcile.Deployable) bool { return countRequests(r.protected, p.Provider()) < p.NumAccelerators }
+	return !slices.ContainsFunc(d.Deployables, hasOtherUnits)
+}
+
+// hasUnprotectedHandle reports whether a device has one of the identified handles, and neither an allocated ARQ nor the server's
+// reported definition keeps other servers from that handle.
 func (r *restoration) hasUnprotectedHandle(d *reconcile.Device, identified []store.BindRecord) bool {
 	var reported []string
 	for _, guest := range r.site.Guests {
@@ -83,7 +104,9 @@ func (r *restoration) hasUnprotectedHandle(d *reconcile.Device, identified []sto
 	}
 	return slices.ContainsFunc(listHandles([]reconcile.Device{*d}), func(h *reconcile.Handle) bool {
 		isIdentified := slices.ContainsFunc(identified, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
-		return isIdentified && !slices.ContainsFunc(reported, namesHandle(*h))
+		isBound := slices.ContainsFunc(r.protected, func(q arq.Request) bool { return q.Handle.UUID == h.UUID })
+		isReported := slices.ContainsFunc(reported, namesHandle(*h))
+		return isIdentified && !isBound && !isReported
 	})
 }
 

@@ -1,6 +1,7 @@
 package instances_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -217,5 +218,124 @@ func TestNamingTheRecordedVGPUOverrulesADefinition(t *testing.T) {
 		b.wantRestoreError("its libvirt definition has", s, "--dry-run")
 		b.mustManage("arq", "restore", s.ID, "--device", s.ARQs()[0].Handle.UUID)
 		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
+// wantDisabled checks whether the device at an address is disabled.
+func (b bay) wantDisabled(address string, want bool) {
+	b.Helper()
+	if got := b.host.Provider(address).Device().Status == reconcile.StatusMaintaining; got != want {
+		b.Errorf("device %s is disabled: %t, want %t", address, got, want)
+	}
+}
+
+// loseVGPUReplacement moves a server's vGPU to the second card, restores the database and Placement, and returns the new mdev.
+func (b bay) loseVGPUReplacement(s *testcloud.Server) (mdev string) {
+	b.completeRecords(s)
+	restore := b.Backup()
+	restorePlacement := b.BackupPlacement()
+	b.replaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+	s.DefineGuest(b.host)
+	for _, q := range s.ARQs() {
+		if q.DeviceRPUUID == b.host.Provider(secondMdevParent).UUID {
+			mdev = q.Handle.UUID
+		}
+	}
+	restore()
+	restorePlacement()
+	b.Pass(3 * time.Minute)
+	return mdev
+}
+
+func TestReplacementVGPUIsNoticedWithoutABoundARQ(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		mdev := b.loseVGPUReplacement(s)
+		b.Must(s.DeleteARQs())
+
+		b.wantRestoreError("its libvirt definition has", s)
+		b.wantDisabled(secondMdevParent, true)
+		b.mustManage("arq", "restore", s.ID, "--device", mdev)
+		b.wantRestart(s, secondMdevParent)
+	})
+}
+
+func TestRefusalOfANamedVGPUMentionsTheHardwareMismatch(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		const card, otherModel = testcloud.GPU + "  1002  740f", testcloud.GPU + "  1002  7408"
+		b.bootStopped(b.host.Provider(testcloud.GPU))
+		s := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		mdev := b.loseVGPUReplacement(s)
+		b.swapHardware(card, otherModel)
+		b.wantProblem("address_changed")
+
+		b.wantRestoreError("end any problem address_changed", s, "--device", mdev)
+		b.swapHardware(otherModel, card)
+		b.mustManage("arq", "restore", s.ID, "--device", mdev)
+		b.wantRestart(s, secondMdevParent)
+	})
+}
+
+func TestRefusalAfterAReplacementLeavesTheKeptDeviceEnabled(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		kept                          string
+		flags                         []string
+		lacksAllocation, wantDisabled bool
+	}{
+		"card":                  {kept: testcloud.GPU},
+		"card and a wrong name": {kept: testcloud.GPU, flags: []string{"--device", onBus("ee")}},
+		"card with two handles": {kept: testcloud.TwoHandleCard},
+		"virtual function":      {kept: testcloud.VirtualFunction1},
+		"no allocation":         {kept: testcloud.GPU, lacksAllocation: true, wantDisabled: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runBay(t, describeTwoMdevParents(), func(b bay) {
+				oldCard := b.host.Provider(testcloud.MdevParent)
+				s := b.bootStopped(b.host.Provider(test.kept), oldCard)
+				mdev := b.loseVGPUReplacement(s)
+				if test.lacksAllocation {
+					b.Must(s.Allocate(oldCard))
+				}
+
+				b.wantRestoreError("its libvirt definition has", s, test.flags...)
+				b.wantDisabled(secondMdevParent, true)
+				b.wantDisabled(test.kept, test.wantDisabled)
+				b.mustManage("arq", "restore", s.ID, "--device", test.kept+","+mdev)
+			})
+		})
+	}
+}
+
+func TestAllocationThatTheHostRefutesDisablesNothing(t *testing.T) {
+	runCards(t, "", listGPUs("1b slot=1", "1c slot=2"), func(b bay) {
+		s := b.bootStopped(b.at("1b"))
+		b.completeRecords(s)
+		b.Must(s.Allocate(b.at("1c")))
+		b.setStatus(s, "SHUTOFF", "image_uploading")
+
+		b.wantRestoreError("may still be in an operation", s)
+		b.wantDisabled(onBus("1b"), false)
+		b.setStatus(s, "SHUTOFF", "")
+		b.mustManage("arq", "restore", s.ID)
+		b.wantFree("1c")
+	})
+}
+
+func TestRefusalForARivalWithholdsAPortDespiteAPCIAlias(t *testing.T) {
+	machine := testcloud.StandardHardware()
+	machine.Config = strings.Replace(machine.Config, `"1002"`, `"1002", "physical_network": "net1"`, 1)
+	runBay(t, machine, func(b bay) {
+		s := b.bootStopped(b.host.Provider(testcloud.GPU))
+		b.completeRecords(s)
+		setExtraSpecs(b.Cloud, s, map[string]string{"pci_passthrough:alias": "fpga:1"})
+		s.DefineGuestWith(b.host, testcloud.VirtualFunction1, testcloud.TwoHandleCard)
+		rival := b.NewServer()
+		rival.DefineGuestWith(b.host, testcloud.GPU)
+		b.Pass(3 * time.Minute)
+
+		b.wantRestoreError("has since gone to instance "+rival.ID, s)
+		b.wantDisabled(testcloud.VirtualFunction1, true)
+		b.wantDisabled(testcloud.TwoHandleCard, false)
 	})
 }
