@@ -190,9 +190,10 @@ func (t *tx) readEvents(ctx context.Context, clause string, args ...any) (rows [
 // PurgeEvents deletes the events before a time in short transactions, and returns their number, even after an error. It keeps
 // audited actions and open problems. It also keeps the replacements of stored devices, which divide their binds between the cards.
 func (s *Store) PurgeEvents(ctx context.Context, before time.Time) (purged int, err error) {
-	const selectExpired = "SELECT e.id FROM go_cyborg_events e WHERE e.id > ? AND COALESCE(e.ended_at, e.created_at) < ?" +
+	isOfStoredDevice := "EXISTS (SELECT 1 FROM devices d WHERE d.uuid = " + s.d.uncollated("e.device_uuid") + ")"
+	selectExpired := "SELECT e.id FROM go_cyborg_events e WHERE e.id > ? AND COALESCE(e.ended_at, e.created_at) < ?" +
 		" AND NOT e.is_open AND e.kind <> '" + string(EventAction) + "'" +
-		" AND NOT (e.kind = '" + string(EventReplaced) + "' AND EXISTS (SELECT 1 FROM devices d WHERE d.uuid = e.device_uuid))" +
+		" AND NOT (e.kind = '" + string(EventReplaced) + "' AND " + isOfStoredDevice + ")" +
 		" ORDER BY e.id LIMIT 1024"
 	var last int64
 	for {

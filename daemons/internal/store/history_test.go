@@ -115,6 +115,9 @@ func (h *historyTest) testWithoutTableAndUpgrade() {
 		h.Errorf("ReadLastBindFailure() at version 6: %v, want ErrNoExtensions", err)
 	}
 	testutil.Must(h, h.Upgrade(ctx, store.Head))
+	if h.Engine() == "mysql" {
+		mixCollations(h, h.Store)
+	}
 	for range 2 {
 		testutil.Must(h, errOf(h.SetDeviceStatusAs(ctx, "alice", h.device, reconcile.StatusEnabled)))
 	}
