@@ -16,7 +16,7 @@ var laterFlags = map[string]map[string]int{
 	"cyborg-conductor nvme force-available": {"dry-run": 6, "reason": 6},
 	"cyborg-conductor nvme retry":           {"dry-run": 6, "reason": 6},
 	"cyborg-conductor release-step":         {"dry-run": 6, "reason": 6},
-	"cyborg-manage arq restore":             {"device": 4},
+	"cyborg-manage arq restore":             {"device": 4, "spare": 6},
 	"cyborg-manage audit-log":               {"host": 6, "since": 6},
 	"cyborg-manage device acknowledge":      {"dry-run": 6},
 	"cyborg-manage device disable":          {"dry-run": 6},
