@@ -26,10 +26,15 @@ type exchange struct {
 	result   Exchange
 }
 
+// isStopped reports whether a server's status allows the replacement of a device.
+func isStopped(server nova.Server) bool {
+	return server.Status == "SHUTOFF" || server.Status == "ERROR"
+}
+
 // readStoppedServer returns a server that Nova confirms to be stopped or in ERROR, without a task.
 func (r Restorer) readStoppedServer(ctx context.Context, instance string) (nova.Server, error) {
 	server, _, err := r.readIdleServer(ctx, instance)
-	if err == nil && server.Status != "SHUTOFF" && server.Status != "ERROR" {
+	if err == nil && !isStopped(server) {
 		return server, refuse("its status is %s; run openstack server stop %s first", server.Status, server.ID)
 	}
 	return server, err

@@ -37,7 +37,10 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 		hasGainedUnits := slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
 			return r.record.hasProvider(p.Provider()) && r.record.hasUnrecordedUnits(p.Provider())
 		})
-		isNew := !wasBound || hasGainedUnits
+		hasNewMdev := slices.ContainsFunc(r.listOtherDefinedMdevs(d, history), func(h *reconcile.Handle) bool {
+			return slices.ContainsFunc(r.Devices, namesHandle(*h))
+		})
+		isNew := !wasBound || hasGainedUnits || hasNewMdev
 		return isNew && (isNamedInstead || r.isUseConfirmed(host, &d))
 	})
 	if isConfirmed {
@@ -117,8 +120,8 @@ func (r *restoration) isRecordConfirmed() bool {
 	return len(r.Devices) > 0 && !omitsRecorded
 }
 
-// findUnrecordedMdev returns a mediated device in the server's definition whose card the database has never given it, or "".
-func (r *restoration) findUnrecordedMdev(ctx context.Context) (string, error) {
+// findUnrecordedMdev returns a mediated device in the server's definition that the database does not explain, or "".
+func (r *restoration) findUnrecordedMdev(ctx context.Context) (mdev string, err error) {
 	if slices.ContainsFunc(r.record.devices, r.mayBeMediated) {
 		r.readView(ctx)
 	}
@@ -126,20 +129,33 @@ func (r *restoration) findUnrecordedMdev(ctx context.Context) (string, error) {
 	if len(defined) == 0 || r.isRecordConfirmed() {
 		return "", nil
 	}
-	history, err := r.Store.BindHistory(ctx, r.server.ID)
-	if err != nil {
-		return "", err
+	// A definition keeps a replaced device until the guest starts. Until then, earlier binds explain it too.
+	binds := r.record.devices
+	isRunning := r.server.PowerState.IsOn() && !isStopped(r.server)
+	if !isRunning {
+		if binds, err = r.Store.BindHistory(ctx, r.server.ID); err != nil {
+			return "", err
+		}
 	}
-	candidates := slices.DeleteFunc(slices.Clone(r.site.Devices), func(d reconcile.Device) bool {
-		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
-		return wasBound || r.site.isDead(&d)
-	})
-	for _, h := range listHandles(candidates) {
-		if h.Type == arq.HandleMDEV && slices.ContainsFunc(defined, namesHandle(*h)) {
-			return h.UUID, nil
+	for _, d := range r.site.Devices {
+		if others := r.listOtherDefinedMdevs(d, binds); len(others) > 0 && !r.site.isDead(&d) {
+			return others[0].UUID, nil
 		}
 	}
 	return "", nil
+}
+
+// listOtherDefinedMdevs returns the mediated devices of a card that are in the server's definition but in none of the binds.
+func (r *restoration) listOtherDefinedMdevs(d reconcile.Device, binds []store.BindRecord) (others []*reconcile.Handle) {
+	defined := r.view.Guests[strings.ToLower(r.server.ID)]
+	for _, h := range listHandles([]reconcile.Device{d}) {
+		isDefinedMdev := h.Type == arq.HandleMDEV && slices.ContainsFunc(defined, namesHandle(*h))
+		wasBound := slices.ContainsFunc(binds, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
+		if isDefinedMdev && !wasBound {
+			others = append(others, h)
+		}
+	}
+	return others
 }
 
 // mayBeMediated reports whether a recorded attach handle is that of a mediated device, or no longer exists.

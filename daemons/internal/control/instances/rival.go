@@ -60,22 +60,22 @@ func (r *restoration) findRival(ctx context.Context) (*store.Rival, error) {
 	if rival, err := r.Cloud.findAllocatedRival(ctx, r.Store, bound); rival != nil || err != nil {
 		return rival, err
 	}
-	return r.findMediatedRival(ctx, bound), nil
+	return r.findMediatedRival(ctx), nil
 }
 
-// findMediatedRival returns a guest that is defined with a mediated device of the ARQs, while the server is defined without it.
+// findMediatedRival returns a guest that is defined with a mediated device of the record, while the server is defined without it.
 // The agent's reports do not show that.
-func (r *restoration) findMediatedRival(ctx context.Context, bound []arq.Request) *store.Rival {
+func (r *restoration) findMediatedRival(ctx context.Context) *store.Rival {
 	instance := strings.ToLower(r.server.ID)
-	for _, q := range bound {
-		if q.Handle == nil || q.Handle.Type != arq.HandleMDEV || !hasProvider(r.tree, q.DeviceRPUUID) {
+	for _, a := range r.record.devices {
+		if !r.mayBeMediated(a) {
 			continue
 		}
 		r.readView(ctx)
-		users := r.view.ListUsers(reconcile.Handle{UUID: q.Handle.UUID})
+		users := r.view.ListUsers(reconcile.Handle{UUID: a.HandleUUID})
 		isDefinedOtherwise := len(r.view.Guests[instance]) > 0 && !slices.Contains(users, instance)
 		if isDefinedOtherwise && len(users) > 0 {
-			return &store.Rival{Instance: slices.Min(users), Device: q.Device.UUID, Witness: "libvirt's definitions"}
+			return &store.Rival{Instance: slices.Min(users), Device: a.DeviceUUID, Witness: "libvirt's definitions"}
 		}
 	}
 	return nil

@@ -232,8 +232,7 @@ func (b bay) wantDisabled(address string, want bool) {
 // loseVGPUReplacement moves a server's vGPU to the second card, restores the database and Placement, and returns the new mdev.
 func (b bay) loseVGPUReplacement(s *testcloud.Server) (mdev string) {
 	b.completeRecords(s)
-	restore := b.Backup()
-	restorePlacement := b.BackupPlacement()
+	restore := b.backUpWithPlacement()
 	b.replaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
 	s.DefineGuest(b.host)
 	for _, q := range s.ARQs() {
@@ -242,8 +241,6 @@ func (b bay) loseVGPUReplacement(s *testcloud.Server) (mdev string) {
 		}
 	}
 	restore()
-	restorePlacement()
-	b.Pass(3 * time.Minute)
 	return mdev
 }
 
@@ -337,5 +334,25 @@ func TestRefusalForARivalWithholdsAPortDespiteAPCIAlias(t *testing.T) {
 		b.wantRestoreError("has since gone to instance "+rival.ID, s)
 		b.wantDisabled(testcloud.VirtualFunction1, true)
 		b.wantDisabled(testcloud.TwoHandleCard, false)
+	})
+}
+
+func TestRefusalDisablesACardThatHasNoUnitsForNow(t *testing.T) {
+	runRecovery(t, func(r *recovery) {
+		h := r.hosts[0]
+		backups := []func(){r.Backup(), r.BackupPlacement()}
+		g := r.boot(h, testcloud.GPU)
+		r.undefine(g)
+		r.rollBack(backups...)
+		h.StopAgent()
+		r.Exec("UPDATE deployables SET num_accelerators = 0 WHERE rp_uuid = ?", h.Provider(testcloud.GPU).UUID)
+		r.run(1, "with --device", "arq", "restore", g.ID)
+		h.StartAgent()
+		r.Pass(3 * time.Minute)
+		r.wantNothingExposed()
+
+		r.run(0, "restored", "arq", "restore", g.ID, "--device", testcloud.GPU)
+		r.enableDevices(h)
+		r.wantRecovered()
 	})
 }
