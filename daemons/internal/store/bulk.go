@@ -55,6 +55,17 @@ func selectAllIn[R, T any](ctx context.Context, t *tx, dest *[]R, query string, 
 	})
 }
 
+// findUUIDs returns the set of those UUIDs that have a row in a table.
+func (t *tx) findUUIDs(ctx context.Context, table string, uuids []string) (map[string]bool, error) {
+	var stored []string
+	err := selectAllIn(ctx, t, &stored, "SELECT uuid FROM "+table+" WHERE uuid IN ?", uuids)
+	found := make(map[string]bool, len(stored))
+	for _, id := range stored {
+		found[id] = true
+	}
+	return found, err
+}
+
 // insert writes rows in as few statements as the parameter limit allows. columns is a comma-separated list.
 func (t *tx) insert(ctx context.Context, table, columns string, rows [][]any) error {
 	width := strings.Count(columns, ",") + 1

@@ -125,6 +125,7 @@ func (d dialect) blobText(column string) string {
 }
 
 // uncollated returns a string expression in a form that a UNION or an exact comparison can combine with strings of any table.
+// MySQL uses no index for such a comparison, so a join or a correlated subquery would scan a table for each row.
 func (d dialect) uncollated(expression string) string {
 	if d.name == "mysql" {
 		return "CAST(" + expression + " AS BINARY)"

@@ -190,32 +190,62 @@ func (t *tx) readEvents(ctx context.Context, clause string, args ...any) (rows [
 // PurgeEvents deletes the events before a time in short transactions, and returns their number, even after an error. It keeps
 // audited actions and open problems. It also keeps the replacements of stored devices, which divide their binds between the cards.
 func (s *Store) PurgeEvents(ctx context.Context, before time.Time) (purged int, err error) {
-	isOfStoredDevice := "EXISTS (SELECT 1 FROM devices d WHERE d.uuid = " + s.d.uncollated("e.device_uuid") + ")"
-	selectExpired := "SELECT e.id FROM go_cyborg_events e WHERE e.id > ? AND COALESCE(e.ended_at, e.created_at) < ?" +
-		" AND NOT e.is_open AND e.kind <> '" + string(EventAction) + "'" +
-		" AND NOT (e.kind = '" + string(EventReplaced) + "' AND " + isOfStoredDevice + ")" +
-		" ORDER BY e.id LIMIT 1024"
 	var last int64
 	for {
-		var ids []int64
-		err := s.write(ctx, "PurgeEvents", func(t *tx) error {
+		var batch *expiredEvents
+		err := s.write(ctx, "PurgeEvents", func(t *tx) (err error) {
 			if err := t.requireVersion(ctx, eventVersion); err != nil {
 				return err
 			}
-			if ids == nil { // a retry deletes and counts the same rows
-				if err := t.selectAll(ctx, &ids, selectExpired, last, s.d.time(before)); err != nil {
+			if batch == nil { // a retry deletes and counts the same rows
+				if batch, err = t.readExpiredEvents(ctx, last, before); err != nil {
 					return err
 				}
 			}
 			if isDryRun(ctx) {
 				return nil
 			}
-			return t.execByID(ctx, "DELETE FROM go_cyborg_events WHERE", ids)
+			return t.execByID(ctx, "DELETE FROM go_cyborg_events WHERE", batch.ids)
 		})
-		if err != nil || len(ids) == 0 {
+		if err != nil || batch.last == last {
 			return purged, err
 		}
-		purged += len(ids)
-		last = ids[len(ids)-1]
+		purged += len(batch.ids)
+		last = batch.last
 	}
+}
+
+// expiredEvents is one batch of [Store.PurgeEvents].
+type expiredEvents struct {
+	ids  []int64 // the rows to delete
+	last int64   // the last row that has been examined
+}
+
+// readExpiredEvents returns the batch that follows a row ID. See [dialect.uncollated] for why it uses no join.
+func (t *tx) readExpiredEvents(ctx context.Context, after int64, before time.Time) (*expiredEvents, error) {
+	const query = "SELECT id, kind, device_uuid FROM go_cyborg_events WHERE id > ? AND COALESCE(ended_at, created_at) < ?" +
+		" AND NOT is_open AND kind <> '" + string(EventAction) + "' ORDER BY id LIMIT 1024"
+	var rows []eventRow
+	if err := t.selectAll(ctx, &rows, query, after, t.s.d.time(before)); err != nil {
+		return nil, err
+	}
+	var replaced []string
+	for _, row := range rows {
+		if row.Kind == EventReplaced {
+			replaced = append(replaced, row.Device)
+		}
+	}
+	isStored, err := t.findUUIDs(ctx, "devices", replaced)
+	if err != nil {
+		return nil, err
+	}
+	batch := &expiredEvents{last: after}
+	for _, row := range rows {
+		batch.last = row.ID
+		isKept := row.Kind == EventReplaced && isStored[row.Device]
+		if !isKept {
+			batch.ids = append(batch.ids, row.ID)
+		}
+	}
+	return batch, nil
 }

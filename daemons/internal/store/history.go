@@ -266,10 +266,20 @@ func (r *historyReader) readDeviceRecords(ctx context.Context) (records deviceRe
 		newestFirst+" LIMIT "+strconv.Itoa(maxHistoryBinds), devices); err != nil {
 		return records, err
 	}
-	query := selectAuditEntries + " a WHERE subject IN ?"
-	if r.hasEvents {
-		query += " AND NOT EXISTS (SELECT 1 FROM go_cyborg_events e WHERE e.uuid = " + r.t.s.d.uncollated("a.uuid") + ")"
-	}
-	err = selectAllIn(ctx, r.t, &records.actions, query+" ORDER BY created_at, id", devices)
+	records.actions, err = r.readActionsWithoutEvents(ctx, devices)
 	return records, err
+}
+
+// readActionsWithoutEvents returns the audit entries of devices that have no event. See [dialect.uncollated] for why it uses no join.
+func (r *historyReader) readActionsWithoutEvents(ctx context.Context, devices []string) (actions []AuditEntry, err error) {
+	err = selectAllIn(ctx, r.t, &actions, selectAuditEntries+" WHERE subject IN ? ORDER BY created_at, id", devices)
+	if err != nil || !r.hasEvents {
+		return actions, err
+	}
+	ids := make([]string, len(actions))
+	for i, action := range actions {
+		ids[i] = action.ID
+	}
+	hasEvent, err := r.t.findUUIDs(ctx, "go_cyborg_events", ids)
+	return slices.DeleteFunc(actions, func(action AuditEntry) bool { return hasEvent[action.ID] }), err
 }

@@ -176,19 +176,24 @@ func (h *historyTest) testOpenProblemFollowsItsCard() {
 	}
 }
 
+// multiplyFailedBinds copies the only failed bind, with different UUIDs. rows is a power of two.
+func (h *historyTest) multiplyFailedBinds(rows int) {
+	const columns = "created_at, last_bind, hostname, card, address, seen_at, card_label, device_uuid, kind, code, instance_uuid," +
+		" project_id, arq_uuid, provider_uuid, is_open"
+	for n := 1; n < rows; n *= 2 {
+		testutil.Must(h, errOf(h.Raw().Exec("UPDATE go_cyborg_events SET uuid = id WHERE kind = 'bind_failed'")))
+		testutil.Must(h, errOf(h.Raw().Exec(fmt.Sprintf(
+			"INSERT INTO go_cyborg_events (uuid, %s) SELECT -id, %[1]s FROM go_cyborg_events WHERE kind = 'bind_failed'", columns))))
+	}
+}
+
 func (h *historyTest) testFailedBindsAreBounded() {
 	fail := func(name string) {
 		h.now = h.now.Add(time.Second)
 		h.ReportBindFailure(h.Context(), slog.New(slog.DiscardHandler), name, store.BindFailure{Instance: name, Host: name})
 	}
 	fail("first")
-	const columns = "created_at, last_bind, hostname, card, address, seen_at, card_label, device_uuid, kind, code, instance_uuid," +
-		" project_id, arq_uuid, provider_uuid, is_open"
-	for range 11 { // 2,048 rows, whose UUIDs differ
-		testutil.Must(h, errOf(h.Raw().Exec("UPDATE go_cyborg_events SET uuid = id WHERE kind = 'bind_failed'")))
-		testutil.Must(h, errOf(h.Raw().Exec(fmt.Sprintf(
-			"INSERT INTO go_cyborg_events (uuid, %s) SELECT -id, %[1]s FROM go_cyborg_events WHERE kind = 'bind_failed'", columns))))
-	}
+	h.multiplyFailedBinds(2048)
 	fail("last")
 	var rows int
 	testutil.Must(h, h.Raw().QueryRow("SELECT COUNT(*) FROM go_cyborg_events WHERE kind = 'bind_failed'").Scan(&rows))
@@ -232,4 +237,35 @@ func (h *historyTest) testPurgeKeepsActionsAndOpenProblems() {
 	h.wantEvents(store.EventProblemStarted, 1)
 	h.wantEvents(store.EventProblemEnded, 0)
 	h.wantEvents(store.EventAction, 2)
+}
+
+// MySQL, unlike MariaDB, uses no index to compare a column with a binary string from another table.
+func TestIntegrationHistoryScansNoUnrelatedRows(t *testing.T) {
+	t.Parallel()
+	const rows = 2048 // the purge keeps all rows of its first batch
+	url := freshDatabase(t, needs(t, "mysql"))
+	upgrade(t, connect(t, url))
+	h := openVersion6(t, url)
+	h.testWithoutTableAndUpgrade()
+	h.ReportBindFailure(t.Context(), slog.New(slog.DiscardHandler), "other", store.BindFailure{Instance: "other", Host: "cn2"})
+	h.multiplyFailedBinds(rows)
+	testutil.Must(t, errOf(h.Raw().Exec("UPDATE go_cyborg_events SET kind = ?, device_uuid = id WHERE kind = 'bind_failed'", store.EventReplaced)))
+	testutil.Must(t, errOf(h.Raw().Exec("INSERT INTO devices (uuid, type, vendor, model, hostname)"+
+		" SELECT device_uuid, 'GPU', '', '', 'cn2' FROM go_cyborg_events WHERE kind = ? ORDER BY id LIMIT ?", store.EventReplaced, rows/2)))
+	testutil.Must(t, errOf(h.Raw().Exec("ANALYZE TABLE devices, go_cyborg_events")))
+	h.Raw().SetMaxOpenConns(1) // the status counters belong to the session
+
+	before := countScannedRows(t, h.Store)
+	h.wantEvents(store.EventAction, 2)
+	if scanned := countScannedRows(t, h.Store) - before; scanned >= rows {
+		t.Errorf("the history of one device scanned %d rows, want fewer than the %d unrelated events", scanned, rows)
+	}
+
+	before = countScannedRows(t, h.Store)
+	if n, err := h.PurgeEvents(t.Context(), h.now.Add(time.Hour)); n != rows/2 || err != nil {
+		t.Errorf("PurgeEvents() = %d, %v; want the %d replacements without a device", n, err, rows/2)
+	}
+	if scanned := countScannedRows(t, h.Store) - before; scanned > 10*rows {
+		t.Errorf("the purge of %d events scanned %d rows", rows, scanned)
+	}
 }

@@ -67,25 +67,33 @@ func TestLatePageSkipsEarlierRowsIntegration(t *testing.T) {
 	upgrade(t, connect(t, url))
 	s := opener(url)(t, nil)
 	g := newStage(t, s)
+	// MySQL joins nearly empty tables by hash, and then sorts all later rows.
+	for range 20 {
+		g.addDevice(g.host, "GPU", 1, 1)
+	}
+	testutil.Must(g, errOf(s.Raw().Exec("ANALYZE TABLE devices, deployables, attach_handles")))
 	s.Raw().SetMaxOpenConns(1) // the status counters belong to the session
 	testutil.Must(g, errOf(s.CreateARQs(t.Context(), []arq.New{{ProfileID: g.profile.ID, ProjectID: "a"}})))
 	for n := 1; n < rows; n *= 2 {
 		testutil.Must(g, errOf(s.Raw().Exec("INSERT INTO extended_accelerator_requests (id, uuid, project_id, state, substate, device_profile_id, device_profile_group_id)"+
 			" SELECT id + ?, id + ?, project_id, state, substate, device_profile_id, 0 FROM extended_accelerator_requests", n, n)))
 	}
-	countReads := func() (total int) {
-		status, err := s.Raw().Query("SHOW SESSION STATUS WHERE Variable_name IN ('Handler_read_next', 'Handler_icp_attempts')")
-		testutil.Must(g, err)
-		defer status.Close()
-		for n := 0; status.Next(); total += n {
-			testutil.Must(g, status.Scan(new(string), &n))
-		}
-		testutil.Must(g, status.Err())
-		return total
-	}
-	before := countReads()
+	before := countScannedRows(t, s)
 	page, err := s.RequestPage(t.Context(), new("a"), store.Page{After: rows * 7 / 8, Size: size})
-	if reads := countReads() - before; err != nil || len(page) != size || reads > 4*size {
-		t.Errorf("%d rows for %d index reads: %v", len(page), reads, err)
+	if reads := countScannedRows(t, s) - before; err != nil || len(page) != size || reads > 4*size {
+		t.Errorf("%d rows returned and %d scanned: %v", len(page), reads, err)
 	}
+}
+
+// countScannedRows returns the number of rows and index entries that the store's only MySQL session has scanned.
+func countScannedRows(t *testing.T, s *store.Store) (total int) {
+	t.Helper()
+	status, err := s.Raw().Query("SHOW SESSION STATUS WHERE Variable_name IN ('Handler_read_next', 'Handler_read_rnd_next', 'Handler_icp_attempts')")
+	testutil.Must(t, err)
+	defer status.Close()
+	for n := 0; status.Next(); total += n {
+		testutil.Must(t, status.Scan(new(string), &n))
+	}
+	testutil.Must(t, status.Err())
+	return total
 }
