@@ -183,6 +183,7 @@ var mysqlKinds = map[uint16]Kind{
 	3796: Unavailable, 3797: Unavailable, 3798: Unavailable, 3799: Unavailable, // likewise, with consistent reads
 	1665: StatementBinlog,
 	1044: Denied, 1045: Denied, 1698: Denied, 1142: Denied, 1143: Denied, 1227: Denied,
+	1524: Denied, // the account's authentication plugin is not loaded; MySQL 8.4 also says so of some unknown accounts
 	1290: ReadOnly, 1792: ReadOnly, 1836: ReadOnly, 1036: ReadOnly, 1874: ReadOnly, 3989: ReadOnly,
 	1021: Full, 1114: Full, 3675: Full,
 	1049: Schema, 1054: Schema, 1146: Schema,
