@@ -168,6 +168,12 @@ func (c clues) findShare(d *reconcile.Device, p *reconcile.Deployable, units int
 	return s, nil
 }
 
+// isWhole reports whether a number of units is all that a deployable has. The size of a deployable without units is unknown,
+// because its agent withholds it for now.
+func isWhole(p *reconcile.Deployable, units int) bool {
+	return p.NumAccelerators > 0 && units >= p.NumAccelerators
+}
+
 // namesHandle returns a predicate for the names of a handle: its UUID, and the address of a PCI function.
 func namesHandle(h reconcile.Handle) func(string) bool {
 	use, ok := arq.UseOf(h.Type, h.Info, "")
@@ -269,7 +275,7 @@ func (c clues) mayUse(p *reconcile.Deployable, hasProfile bool) bool {
 	case requestsNoProfile && !IsPort(p): // the server cannot have had an ARQ for it
 		return false
 	case units > 0:
-		return units < p.NumAccelerators
+		return !isWhole(p, units)
 	case hasNamedHandle(p, c.named):
 		return true
 	case len(c.units) > 0:

@@ -173,7 +173,7 @@ func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
 		return err
 	}
 	return refuse("its libvirt definition has mediated device %s, which its record lacks; end any problem address_changed, "+
-		"and name all its devices with --device", mdev)
+		"and name all its devices with --device; or if its ARQs are right, run openstack server reboot --hard %s", mdev, r.server.ID)
 }
 
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
-// These tests restore the database and Placement after a server's vGPU has returned to a card that the server has had before.
+// In these tests, a server's definition has a vGPU of a card that is in the server's bind history.
 
 // moveVGPU replaces a server's vGPU, starts the server once, and returns the new mdev.
 func (b bay) moveVGPU(s *testcloud.Server, from, to string) (mdev string) {
@@ -16,6 +16,11 @@ func (b bay) moveVGPU(s *testcloud.Server, from, to string) (mdev string) {
 	b.replaceWorkingDevice(from, to)
 	b.wantRestart(s, to)
 	return s.ARQs()[0].Handle.UUID
+}
+
+func (b bay) setRunning(s *testcloud.Server) {
+	b.setStatus(s, "ACTIVE", "")
+	b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.PowerState = nova.PowerRunning })
 }
 
 // backUpWithPlacement returns a function that restores both backups and waits for the host's report.
@@ -58,8 +63,7 @@ func TestEarlierVGPUOfARunningServerIsWithheld(t *testing.T) {
 		restore := b.backUpWithPlacement()
 		b.moveVGPU(s, secondMdevParent, testcloud.MdevParent)
 		s.DefineGuestWith(b.host, current) // the move picks a random vGPU, which can be the first one
-		b.setStatus(s, "ACTIVE", "")
-		b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.PowerState = nova.PowerRunning })
+		b.setRunning(s)
 		restore()
 
 		b.wantRestoreError("its libvirt definition has mediated device "+current, s)
@@ -89,5 +93,38 @@ func TestOtherVGPUOfTheRecordedCardIsWithheld(t *testing.T) {
 		if got := s.ARQs()[0].Handle.UUID; got != current {
 			b.Errorf("the server has vGPU %s, want %s", got, current)
 		}
+	})
+}
+
+func TestBoundHolderOfTheRecordedVGPUIsNoRival(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		newCard := b.host.Provider(secondMdevParent)
+		s := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		b.completeRecords(s)
+		b.replaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+		var fillers []*testcloud.Server // leave only the recorded vGPU for the next bind
+		for range newCard.Units().Free() {
+			fillers = append(fillers, b.Boot(newCard))
+		}
+		b.Must(s.DeleteARQs())
+		b.Must(s.Allocate())
+		b.bootStopped(newCard)
+		fillers[0].Delete()
+		b.Pass(3 * time.Minute)
+
+		b.mustManage("arq", "restore", s.ID)
+		b.wantRestart(s, secondMdevParent)
+	})
+}
+
+func TestHardRebootEndsTheRefusalOfAServerThatRunsOnItsOldVGPU(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		b.completeRecords(s)
+		b.replaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+		b.setRunning(s)
+
+		b.wantRestoreError("run openstack server reboot --hard "+s.ID, s)
+		b.wantRestart(s, secondMdevParent)
 	})
 }

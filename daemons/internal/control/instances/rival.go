@@ -68,7 +68,7 @@ func (r *restoration) findRival(ctx context.Context) (*store.Rival, error) {
 func (r *restoration) findMediatedRival(ctx context.Context) *store.Rival {
 	instance := strings.ToLower(r.server.ID)
 	for _, a := range r.record.devices {
-		if !r.mayBeMediated(a) {
+		if !r.mayBeMediated(a) || r.isBoundToOther(a.HandleUUID) {
 			continue
 		}
 		r.readView(ctx)
@@ -79,6 +79,18 @@ func (r *restoration) findMediatedRival(ctx context.Context) *store.Rival {
 		}
 	}
 	return nil
+}
+
+// isBoundToOther reports whether another instance has an ARQ for an attach handle. The store then gives the server a free one.
+func (r *restoration) isBoundToOther(handleUUID string) bool {
+	for _, h := range listHandles(r.site.Devices) {
+		for _, holder := range r.site.Holders[h.ID] {
+			if h.UUID == handleUUID && !strings.EqualFold(holder.Instance, r.server.ID) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // findAllocatedRival takes the bound ARQs of one instance. A failure of Placement is an [errRivalsUnchecked], unless

@@ -86,10 +86,7 @@ func (r *restoration) listAllocatedARQs() (allocated []arq.Request) {
 
 // isFullyProtected reports whether the server has an ARQ and an allocation for every unit of a device.
 func (r *restoration) isFullyProtected(d *reconcile.Device) bool {
-	hasOtherUnits := func(p reconcile.Deployable) bool {
-		isCapacityUnknown := p.NumAccelerators == 0 // the agent withholds the device for now
-		return isCapacityUnknown || countRequests(r.protected, p.Provider()) < p.NumAccelerators
-	}
+	hasOtherUnits := func(p reconcile.Deployable) bool { return !isWhole(&p, countRequests(r.protected, p.Provider())) }
 	return !slices.ContainsFunc(d.Deployables, hasOtherUnits)
 }
 

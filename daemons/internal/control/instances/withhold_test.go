@@ -356,3 +356,23 @@ func TestRefusalDisablesACardThatHasNoUnitsForNow(t *testing.T) {
 		r.wantRecovered()
 	})
 }
+
+func TestRefusalDisablesAnAllocatedSharedCardThatHasNoUnitsForNow(t *testing.T) {
+	runRecovery(t, func(r *recovery) {
+		h := r.hosts[0]
+		backup := r.Backup()
+		g := r.boot(h, testcloud.MdevParent)
+		r.rollBack(backup)
+		h.StopAgent()
+		r.Exec("UPDATE deployables SET num_accelerators = 0 WHERE rp_uuid = ?", h.Provider(testcloud.MdevParent).UUID)
+		r.Nova.Update(g.ID, func(n *testcloud.NovaServer) { n.Task = "image_uploading" })
+		r.run(1, "withhold device", "arq", "restore", g.ID, "--device", onBus("ee"))
+
+		h.StartAgent()
+		r.Pass(3 * time.Minute)
+		r.Nova.Update(g.ID, func(n *testcloud.NovaServer) { n.Task = "" })
+		r.run(0, "restored", "arq", "restore", g.ID)
+		r.enableDevices(h)
+		r.wantRecovered()
+	})
+}
