@@ -29,6 +29,8 @@ type Restoration struct {
 	Spares []string
 	// Confirmed lists the UUIDs of the drives on which an operator and the agent agree. That outranks another guest's definition.
 	Confirmed []string
+	// Occupied gives, by attach handle ID, another instance that uses the handle without an ARQ. A repeated bind avoids these handles.
+	Occupied map[int64]string
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder
 	Audit  AuditEntry
@@ -180,7 +182,7 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a BindRecord) error {
 	case h.NeedsCleanup:
 		err = t.reclaimDrive(ctx, a, h)
 	default:
-		h.ID, err = t.reclaimHandle(ctx, a, h)
+		h.ID, err = t.reclaimHandle(ctx, a, h, r.Occupied)
 	}
 	if err != nil {
 		return err
@@ -260,25 +262,29 @@ func (t *tx) allocateDrive(ctx context.Context, d lockedDrive, h formerHandle) e
 
 // reclaimHandle takes back an instance's former handle, for a device that stores no data. If that handle is
 // unavailable, it takes another handle of the same deployable.
-func (t *tx) reclaimHandle(ctx context.Context, a BindRecord, former formerHandle) (int64, error) {
-	n, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ? AND in_use = FALSE AND NOT EXISTS"+
-		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), former.ID)
-	var h *arq.Handle
-	if err == nil && n > 0 {
-		h, err = t.readTakenHandle(ctx, former.ID)
-	}
-	if err == nil && h == nil {
-		// If every handle has a conflict, take any of them, so that checkRestoredConflicts can report who causes it.
-		var compatible []int64
-		if compatible, _, err = t.findCompatibleHandles(ctx, former.Hostname, former.DeployableID, a.InstanceUUID); err == nil {
-			h, err = t.allocateHandle(ctx, former.DeployableID, compatible)
-		}
-	}
+func (t *tx) reclaimHandle(ctx context.Context, a BindRecord, former formerHandle, occupied map[int64]string) (int64, error) {
+	compatible, _, err := t.findCompatibleHandles(ctx, former.Hostname, former.DeployableID, a.InstanceUUID)
 	if err != nil {
 		return 0, err
 	}
-	if h == nil {
-		return 0, refuseRestore(a, "has no free attach handle: other instances hold them, or the host has not removed a mediated device yet")
+	// If every handle has a conflict, take any of them, so that checkRestoredConflicts can report who causes it.
+	var unused []int64
+	if err := t.selectAll(ctx, &unused, "SELECT id FROM attach_handles WHERE deployable_id = ? AND in_use = FALSE ORDER BY id", former.DeployableID); err != nil {
+		return 0, err
 	}
-	return h.ID, nil
+	reason := "other instances hold them, or the host has not removed a mediated device yet"
+	for _, id := range slices.Concat([]int64{former.ID}, compatible, unused) {
+		if user, isOccupied := occupied[id]; isOccupied {
+			reason = "another guest is defined with one that has no ARQ; restore or hard-reboot instance " + user + " first"
+			continue
+		}
+		h, err := t.allocateHandle(ctx, former.DeployableID, []int64{id})
+		if err != nil {
+			return 0, err
+		}
+		if h != nil {
+			return h.ID, nil
+		}
+	}
+	return 0, refuseRestore(a, "has no free attach handle: "+reason)
 }

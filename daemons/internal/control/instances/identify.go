@@ -155,13 +155,15 @@ func (c clues) findShare(d *reconcile.Device, p *reconcile.Deployable, units int
 		return nil, refuse("the host does not confirm that %s holds its data", p.Name)
 	case len(p.Handles) < units:
 		return nil, refuse("%s has fewer attach handles than allocated units", p.Name)
-	case units >= p.NumAccelerators: // no other instance can hold a unit of this deployable
+	case isWhole(p, units): // no other instance can hold a unit of this deployable
 		s.handles = append(named, slices.DeleteFunc(slices.Clone(p.Handles), func(h reconcile.Handle) bool {
 			return slices.ContainsFunc(c.named, namesHandle(h))
 		})...)
 	case p.Handles[0].Type == arq.HandleTestPCI: // these handles name no hardware
 		free := slices.DeleteFunc(slices.Clone(p.Handles), func(h reconcile.Handle) bool { return h.Held() })
 		s.handles = append(free, p.Handles...)[:units]
+	case p.NumAccelerators == 0:
+		return nil, refuse("it has units of %s, which the agent withholds, and its host does not show which", p.Name)
 	default:
 		return nil, refuse("it has %d of the %d units of %s, and its host does not show which", units, p.NumAccelerators, p.Name)
 	}

@@ -131,8 +131,7 @@ func (r *restoration) findUnrecordedMdev(ctx context.Context) (mdev string, err 
 	}
 	// A definition keeps a replaced device until the guest starts. Until then, earlier binds explain it too.
 	binds := r.record.devices
-	isRunning := r.server.PowerState.IsOn() && !isStopped(r.server)
-	if !isRunning {
+	if !r.isRunning() {
 		if binds, err = r.Store.BindHistory(ctx, r.server.ID); err != nil {
 			return "", err
 		}
@@ -172,8 +171,12 @@ func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
 	if err != nil || mdev == "" {
 		return err
 	}
-	return refuse("its libvirt definition has mediated device %s, which its record lacks; end any problem address_changed, "+
-		"and name all its devices with --device; or if its ARQs are right, run openstack server reboot --hard %s", mdev, r.server.ID)
+	advice := "end any problem address_changed, and name all its devices with --device"
+	hasAllARQs := !slices.ContainsFunc(r.record.devices, r.isNewBind)
+	if r.isRunning() && hasAllARQs {
+		advice += "; or if its ARQs are right and the API is up, run openstack server reboot --hard " + r.server.ID
+	}
+	return refuse("its libvirt definition has mediated device %s, which its record lacks; %s", mdev, advice)
 }
 
 // isRecordQuestioned reports whether the operator, Placement or the server's definition names a device without its ARQ.

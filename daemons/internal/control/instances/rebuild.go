@@ -165,7 +165,7 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 	}
 	// Its allocation is no objection, because it may come from a backup.
 	switch decision := arq.DecideRelease(arq.ReleaseEvidence{Instance: other.Instance}); {
-	case decision.IsProven(), decision == arq.KeepOnHost && !strings.EqualFold(other.Host, r.Host):
+	case r.isOffHost(decision, other.Host):
 		return nil
 	case decision == arq.KeepOnHost:
 		rec, err := r.readRecord(ctx, other.Server, r.tree)
@@ -187,6 +187,12 @@ func (r *restoration) checkHasLeft(ctx context.Context, instance string) error {
 	default:
 		return refuse("instance %s has one of its devices, and %s", instance, decision)
 	}
+}
+
+// isOffHost reports whether Nova shows that another instance is on no host, or on a different host than the server.
+func (r *restoration) isOffHost(decision arq.ReleaseDecision, host string) bool {
+	isElsewhere := decision == arq.KeepOnHost && !strings.EqualFold(host, r.Host)
+	return decision.IsProven() || isElsewhere
 }
 
 // findStaleAllocations returns, by instance, the providers whose allocation must go to make room for the server.

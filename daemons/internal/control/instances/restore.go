@@ -22,7 +22,7 @@ type Restorer struct {
 	Store    *store.Store
 	Cloud    Cloud
 	Capacity *capacity.Writer
-	// AskHost is called only for a server that has mediated devices, or whose record is missing, outdated or in question.
+	// AskHost is called only for a server that has mediated or shared devices, or whose record is missing, outdated or in question.
 	// It may return a partial view with an error.
 	AskHost func(ctx context.Context, host string) (HostView, error)
 }
@@ -114,8 +114,7 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	}
 	r.AllocationRepaired, r.Warnings = repair.isChange, append(r.Warnings, repair.warnings...)
 	stale, err := r.findStaleAllocations(ctx, repair)
-	isNewBind := func(a store.BindRecord) bool { return !slices.ContainsFunc(r.plan.Current, a.Describes) }
-	r.IsChange = repair.isChange || len(stale) > 0 || len(r.Released) > 0 || slices.ContainsFunc(r.plan.Devices, isNewBind)
+	r.IsChange = repair.isChange || len(stale) > 0 || len(r.Released) > 0 || slices.ContainsFunc(r.plan.Devices, r.isNewBind)
 	if err != nil || r.DryRun {
 		return err
 	}
@@ -257,9 +256,11 @@ func (r *restoration) planRecorded(ctx context.Context) error {
 		}
 	}
 	if len(r.spares) > 0 {
-		return r.substituteSpares(ctx)
+		if err := r.substituteSpares(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return r.avoidOccupiedHandles(ctx)
 }
 
 // writeAllocation writes the server's allocation. It tries an ordinary write first, because allocating reserved units

@@ -86,31 +86,31 @@ func (r *restoration) addSpare(ctx context.Context, d *reconcile.Device, p *reco
 
 // checkSpareIsUnused refuses a deployable that another server uses without an ARQ, because a bind may take any of its free handles.
 func (r *restoration) checkSpareIsUnused(ctx context.Context, p *reconcile.Deployable) error {
-	user, err := r.Cloud.findUnboundConsumer(ctx, r.Store, p.Provider(), r.server.ID)
+	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
 	if err != nil {
 		return err
 	}
-	if user == "" {
-		user = r.findUnboundMdevUser(ctx, p)
+	for _, h := range p.Handles {
+		if user := r.findUnboundMdevUser(ctx, h); user != "" {
+			users = append(users, user)
+		}
 	}
-	if user != "" {
-		return refuse("%s cannot be a spare, because instance %s uses it without an ARQ; choose another, or restore that server first", p.Name, user)
+	if len(users) > 0 {
+		return refuse("%s cannot be a spare, because instance %s uses it without an ARQ; choose another, or restore that server first", p.Name, users[0])
 	}
 	return nil
 }
 
 // findUnboundMdevUser returns another instance that is defined with a free mediated device, or "". The store knows only the PCI
 // functions of a definition.
-func (r *restoration) findUnboundMdevUser(ctx context.Context, p *reconcile.Deployable) string {
-	for _, h := range p.Handles {
-		if use, _ := arq.UseOf(h.Type, h.Info, ""); !use.Mediated || h.Held() {
-			continue
-		}
-		r.readView(ctx)
-		for _, user := range r.view.ListUsers(h) {
-			if !strings.EqualFold(user, r.server.ID) {
-				return user
-			}
+func (r *restoration) findUnboundMdevUser(ctx context.Context, h reconcile.Handle) string {
+	if use, _ := arq.UseOf(h.Type, h.Info, ""); !use.Mediated || h.Held() {
+		return ""
+	}
+	r.readView(ctx)
+	for _, user := range r.view.ListUsers(h) {
+		if !strings.EqualFold(user, r.server.ID) {
+			return user
 		}
 	}
 	return ""

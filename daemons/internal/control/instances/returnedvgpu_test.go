@@ -108,11 +108,12 @@ func TestBoundHolderOfTheRecordedVGPUIsNoRival(t *testing.T) {
 		}
 		b.Must(s.DeleteARQs())
 		b.Must(s.Allocate())
-		b.bootStopped(newCard)
+		holder := b.bootStopped(newCard)
 		fillers[0].Delete()
 		b.Pass(3 * time.Minute)
 
 		b.mustManage("arq", "restore", s.ID)
+		b.wantDifferentVGPUs(s, holder)
 		b.wantRestart(s, secondMdevParent)
 	})
 }
@@ -126,5 +127,22 @@ func TestHardRebootEndsTheRefusalOfAServerThatRunsOnItsOldVGPU(t *testing.T) {
 
 		b.wantRestoreError("run openstack server reboot --hard "+s.ID, s)
 		b.wantRestart(s, secondMdevParent)
+		b.wantDisabled(testcloud.MdevParent, true) // only an operator enables it
+	})
+}
+
+func TestHolderOfTheSameVGPUIsARival(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		b.completeRecords(s)
+		b.replaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+		shared := s.ARQs()[0].Handle
+		holder := b.bootStopped(b.host.Provider(secondMdevParent))
+		b.Exec("UPDATE extended_accelerator_requests SET attach_handle_id = ? WHERE instance_uuid = ?", shared.ID, holder.ID)
+		holder.DefineGuestWith(b.host, shared.UUID)
+
+		b.wantRestoreError("has since gone to instance "+holder.ID, s)
+		holder.Delete()
+		b.mustManage("arq", "restore", s.ID)
 	})
 }

@@ -68,7 +68,8 @@ func (r *restoration) findRival(ctx context.Context) (*store.Rival, error) {
 func (r *restoration) findMediatedRival(ctx context.Context) *store.Rival {
 	instance := strings.ToLower(r.server.ID)
 	for _, a := range r.record.devices {
-		if !r.mayBeMediated(a) || r.isBoundToOther(a.HandleUUID) {
+		getsSubstitute := r.isNewBind(a) && r.isBoundToOther(a.HandleUUID)
+		if !r.mayBeMediated(a) || getsSubstitute {
 			continue
 		}
 		r.readView(ctx)
@@ -81,7 +82,7 @@ func (r *restoration) findMediatedRival(ctx context.Context) *store.Rival {
 	return nil
 }
 
-// isBoundToOther reports whether another instance has an ARQ for an attach handle. The store then gives the server a free one.
+// isBoundToOther reports whether another instance has an ARQ for an attach handle.
 func (r *restoration) isBoundToOther(handleUUID string) bool {
 	for _, h := range listHandles(r.site.Devices) {
 		for _, holder := range r.site.Holders[h.ID] {
@@ -105,33 +106,33 @@ func (c Cloud) findAllocatedRival(ctx context.Context, db GuardStore, bound []ar
 		if renames, err := db.ListRenames(ctx, q.Hostname); err != nil || len(renames) > 0 {
 			return nil, err
 		}
-		consumer, err := c.findUnboundConsumer(ctx, db, q.DeviceRPUUID, q.InstanceUUID)
+		consumers, err := c.listUnboundConsumers(ctx, db, q.DeviceRPUUID, q.InstanceUUID)
 		if err != nil {
 			return nil, err
 		}
-		if consumer != "" {
-			return &store.Rival{Instance: consumer, Device: q.Device.UUID, Provider: q.DeviceRPUUID, Witness: "Placement"}, nil
+		if len(consumers) > 0 {
+			return &store.Rival{Instance: consumers[0], Device: q.Device.UUID, Provider: q.DeviceRPUUID, Witness: "Placement"}, nil
 		}
 	}
 	return nil, nil
 }
 
-// findUnboundConsumer returns another instance that has an allocation of a provider but no ARQ for it, or "".
-func (c Cloud) findUnboundConsumer(ctx context.Context, db GuardStore, provider, instance string) (string, error) {
+// listUnboundConsumers returns the other instances that have an allocation of a provider but no ARQ for it.
+func (c Cloud) listUnboundConsumers(ctx context.Context, db GuardStore, provider, instance string) (unbound []string, err error) {
 	consumers, err := c.Placement.ProviderAllocations(ctx, provider)
 	if err != nil {
-		return "", fmt.Errorf("read the allocations of provider %s: %w", provider, err)
+		return nil, fmt.Errorf("read the allocations of provider %s: %w", provider, err)
 	}
 	for _, consumer := range slices.Sorted(maps.Keys(consumers)) {
 		requests, err := db.Requests(ctx, store.RequestFilter{Instance: consumer})
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		if countRequests(requests, provider) == 0 && !strings.EqualFold(consumer, instance) {
-			return consumer, nil
+			unbound = append(unbound, consumer)
 		}
 	}
-	return "", nil
+	return unbound, nil
 }
 
 // listSuperseded returns the ARQs of cards that lack an allocation, if Placement gives their instance another device instead.

@@ -366,11 +366,16 @@ func TestRefusalDisablesAnAllocatedSharedCardThatHasNoUnitsForNow(t *testing.T) 
 		h.StopAgent()
 		r.Exec("UPDATE deployables SET num_accelerators = 0 WHERE rp_uuid = ?", h.Provider(testcloud.MdevParent).UUID)
 		r.Nova.Update(g.ID, func(n *testcloud.NovaServer) { n.Task = "image_uploading" })
-		r.run(1, "withhold device", "arq", "restore", g.ID, "--device", onBus("ee"))
+		card := h.Provider(testcloud.MdevParent)
+		r.run(1, "withhold device "+card.Device().UUID, "arq", "restore", g.ID, "--device", onBus("ee"))
+		if status := card.Device().Status; status != reconcile.StatusMaintaining {
+			r.Errorf("the card is %s, want it disabled", status)
+		}
+		r.Nova.Update(g.ID, func(n *testcloud.NovaServer) { n.Task = "" })
+		r.run(1, "its host does not show which", "arq", "restore", g.ID)
 
 		h.StartAgent()
 		r.Pass(3 * time.Minute)
-		r.Nova.Update(g.ID, func(n *testcloud.NovaServer) { n.Task = "" })
 		r.run(0, "restored", "arq", "restore", g.ID)
 		r.enableDevices(h)
 		r.wantRecovered()
