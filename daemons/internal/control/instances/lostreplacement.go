@@ -131,7 +131,7 @@ func (r *restoration) findUnrecordedMdev(ctx context.Context) (mdev string, err 
 	}
 	// A definition keeps a replaced device until the guest starts. Until then, earlier binds explain it too.
 	binds := r.record.devices
-	if !r.isRunning() {
+	if !isRunning(r.server) {
 		if binds, err = r.Store.BindHistory(ctx, r.server.ID); err != nil {
 			return "", err
 		}
@@ -173,7 +173,7 @@ func (r *restoration) checkDefinedMdevs(ctx context.Context) error {
 	}
 	advice := "end any problem address_changed, and name all its devices with --device"
 	hasAllARQs := !slices.ContainsFunc(r.record.devices, r.isNewBind)
-	if r.isRunning() && hasAllARQs {
+	if isRunning(r.server) && hasAllARQs {
 		advice += "; or if its ARQs are right and the API is up, run openstack server reboot --hard " + r.server.ID
 	}
 	return refuse("its libvirt definition has mediated device %s, which its record lacks; %s", mdev, advice)
@@ -250,8 +250,7 @@ func (r *restoration) markRecordOutdated() {
 // markReplaced protects the data on the recorded drives that the plan lacks.
 func (r *restoration) markReplaced() {
 	for _, former := range r.record.devices {
-		isKept := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == former.HandleUUID })
-		if !isKept {
+		if !r.isPlanned(former.HandleUUID) {
 			r.plan.Replaced = append(r.plan.Replaced, former.HandleUUID)
 		}
 	}

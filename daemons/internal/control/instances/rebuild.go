@@ -63,6 +63,9 @@ func (r *restoration) rebuild(ctx context.Context) error {
 	if err := r.checkNamedDevices(ctx, &c); err != nil {
 		return err
 	}
+	if err := r.checkContestedMdevs(ctx); err != nil {
+		return err
+	}
 	if len(r.spares) > 0 {
 		if err := r.checkOmittedCards(); err != nil {
 			return err
@@ -136,8 +139,7 @@ func (r *restoration) findStaleHolders(ctx context.Context, facts *reconcile.Hos
 		return nil
 	}
 	for _, h := range handles {
-		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
-		if !isPlanned || slices.Contains(r.plan.Spares, h.UUID) { // nothing shows that the holder of a spare has left it
+		if !r.isPlanned(h.UUID) || slices.Contains(r.plan.Spares, h.UUID) { // nothing shows that the holder of a spare has left it
 			continue
 		}
 		r.planned = append(r.planned, *h)

@@ -86,14 +86,9 @@ func (r *restoration) addSpare(ctx context.Context, d *reconcile.Device, p *reco
 
 // checkSpareIsUnused refuses a deployable that another server uses without an ARQ, because a bind may take any of its free handles.
 func (r *restoration) checkSpareIsUnused(ctx context.Context, p *reconcile.Deployable) error {
-	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
+	users, err := r.listUnboundUsers(ctx, p)
 	if err != nil {
 		return err
-	}
-	for _, h := range p.Handles {
-		if user := r.findUnboundMdevUser(ctx, h); user != "" {
-			users = append(users, user)
-		}
 	}
 	if len(users) > 0 {
 		return refuse("%s cannot be a spare, because instance %s uses it without an ARQ; choose another, or restore that server first", p.Name, users[0])
@@ -101,19 +96,26 @@ func (r *restoration) checkSpareIsUnused(ctx context.Context, p *reconcile.Deplo
 	return nil
 }
 
-// findUnboundMdevUser returns another instance that is defined with a free mediated device, or "". The store knows only the PCI
-// functions of a definition.
-func (r *restoration) findUnboundMdevUser(ctx context.Context, h reconcile.Handle) string {
-	if use, _ := arq.UseOf(h.Type, h.Info, ""); !use.Mediated || h.Held() {
-		return ""
+// listUnboundUsers returns the other instances that have an allocation of a deployable without an ARQ, or are defined with one of
+// its free mediated devices. The store knows only the PCI functions of a definition.
+func (r *restoration) listUnboundUsers(ctx context.Context, p *reconcile.Deployable) ([]string, error) {
+	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
+	if err != nil {
+		return nil, err
 	}
-	r.readView(ctx)
-	for _, user := range r.view.ListUsers(h) {
-		if !strings.EqualFold(user, r.server.ID) {
-			return user
+	for _, h := range p.Handles {
+		if h.Type == arq.HandleMDEV && !h.Held() {
+			r.readView(ctx)
+			users = append(users, r.listOtherUsers(h)...)
 		}
 	}
-	return ""
+	slices.Sort(users)
+	return slices.Compact(users), nil
+}
+
+// listOtherUsers returns the instances other than the server whose definitions have an attach handle.
+func (r *restoration) listOtherUsers(h reconcile.Handle) []string {
+	return slices.DeleteFunc(r.view.ListUsers(h), func(user string) bool { return strings.EqualFold(user, r.server.ID) })
 }
 
 // addSparesToClues puts the spares in place of the evidence about dead devices. Unless the operator names the other devices,

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -21,13 +22,14 @@ func (r *restoration) avoidOccupiedHandles(ctx context.Context) error {
 			if !r.needsRebind(&p) {
 				continue
 			}
-			r.markOccupiedMdevs(ctx, &p)
-			isShareable := len(p.Handles) > 1 && !d.IsSet() && p.Handles[0].Type != arq.HandleTestPCI
-			if !isShareable {
-				continue
-			}
-			if err := r.checkConsumersAreIdentified(ctx, &p); err != nil {
+			neighbors, err := r.listNeighbors(ctx, &d, &p)
+			if err != nil {
 				return err
+			}
+			for _, instance := range neighbors {
+				if err := r.markHandlesOf(ctx, instance, &p); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -45,58 +47,66 @@ func (r *restoration) isNewBind(a store.BindRecord) bool {
 	return !slices.ContainsFunc(r.plan.Current, a.Describes)
 }
 
-func (r *restoration) isRunning() bool {
-	return r.server.PowerState.IsOn() && !isStopped(r.server)
+func isRunning(server nova.Server) bool {
+	return server.PowerState.IsOn() && !isStopped(server)
 }
 
-func (r *restoration) markOccupiedMdevs(ctx context.Context, p *reconcile.Deployable) {
-	for _, h := range p.Handles {
-		user := r.findUnboundMdevUser(ctx, h)
-		// Only one guest can run on a mediated device, so the other definition is outdated.
-		runsOnHandle := r.isRunning() && slices.Contains(r.view.ListUsers(h), strings.ToLower(r.server.ID))
-		if user != "" && !runsOnHandle {
-			r.plan.Occupied[h.ID] = user
-		}
+// listNeighbors is [restoration.listUnboundUsers] for a deployable that servers can share, or that has mediated devices. Other
+// deployables are protected by their allocation and by the store's checks.
+func (r *restoration) listNeighbors(ctx context.Context, d *reconcile.Device, p *reconcile.Deployable) ([]string, error) {
+	hasSeparateFunctions := len(p.Handles) > 1 && !d.IsSet() && p.Handles[0].Type == arq.HandlePCI
+	if !hasSeparateFunctions && p.Handles[0].Type != arq.HandleMDEV {
+		return nil, nil
 	}
+	return r.listUnboundUsers(ctx, p)
 }
 
-// checkConsumersAreIdentified refuses while another server has a unit of a deployable, and nothing shows which.
-func (r *restoration) checkConsumersAreIdentified(ctx context.Context, p *reconcile.Deployable) error {
-	consumers, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
+// markHandlesOf marks the attach handles of a deployable that another instance's definition or current record names. It refuses if
+// that instance has a unit of the deployable, and nothing shows which.
+func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *reconcile.Deployable) error {
+	other, err := r.Cloud.LookUp(ctx, instance)
 	if err != nil {
 		return err
 	}
-	for _, consumer := range consumers {
-		isUnidentified, err := r.mayUseUnknownHandle(ctx, consumer, p)
-		if err != nil {
-			return err
+	if r.isOffHost(arq.DecideRelease(arq.ReleaseEvidence{Instance: other.Instance}), other.Host) {
+		return nil
+	}
+	other.Server.ID = instance // Nova may not know it
+	rec, err := r.readRecord(ctx, other.Server, r.tree)
+	if err != nil {
+		return err
+	}
+	var recorded []string
+	if !rec.needsRebuild() {
+		for _, a := range rec.devices {
+			recorded = append(recorded, a.HandleUUID)
 		}
-		if isUnidentified {
-			return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; "+
-				"restore that server first, or if its allocation is outdated, run %s", consumer, p.Name, formatUnsetCommand(p.Provider(), consumer))
+	}
+	r.readView(ctx)
+	names := slices.Concat(recorded, r.view.Guests[strings.ToLower(instance)])
+	mayNeedARQ := rec.units[p.Provider()] > 0 || rec.isOutdated // an outdated record may omit its units
+	if mayNeedARQ && !hasNamedHandle(p, names) {
+		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
+			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
+	}
+	for _, h := range p.Handles {
+		if h.Held() || !slices.ContainsFunc(names, namesHandle(h)) {
+			continue
+		}
+		// If both records have the handle, a stopped neighbor gets a substitute at its own restoration.
+		canYield := r.isPlanned(h.UUID) && slices.Contains(recorded, h.UUID) && !isRunning(other.Server)
+		if !canYield && !r.runsOn(h) {
+			r.plan.Occupied[h.ID] = instance
 		}
 	}
 	return nil
 }
 
-// mayUseUnknownHandle reports whether an instance may be on the host, and neither its definition nor a current record names one
-// of a deployable's attach handles.
-func (r *restoration) mayUseUnknownHandle(ctx context.Context, instance string, p *reconcile.Deployable) (bool, error) {
-	r.readView(ctx)
-	if hasNamedHandle(p, r.view.Guests[strings.ToLower(instance)]) {
-		return false, nil
-	}
-	other, err := r.Cloud.LookUp(ctx, instance)
-	if err != nil {
-		return false, err
-	}
-	decision := arq.DecideRelease(arq.ReleaseEvidence{Instance: other.Instance})
-	if r.isOffHost(decision, other.Host) {
-		return false, nil
-	}
-	if decision != arq.KeepOnHost {
-		return true, nil
-	}
-	rec, err := r.readRecord(ctx, other.Server, r.tree)
-	return rec.needsRebuild() || !rec.hasProvider(p.Provider()), err
+func (r *restoration) isPlanned(handleUUID string) bool {
+	return slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == handleUUID })
+}
+
+// runsOn reports whether the server's guest is running with an attach handle. No other guest can then be using it.
+func (r *restoration) runsOn(h reconcile.Handle) bool {
+	return isRunning(r.server) && slices.Contains(r.view.ListUsers(h), strings.ToLower(r.server.ID))
 }

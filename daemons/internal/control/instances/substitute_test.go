@@ -1,6 +1,8 @@
 package instances_test
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 	"time"
 
@@ -123,5 +125,90 @@ func TestServersWithRecordsDoNotWaitForEachOther(t *testing.T) {
 			b.mustManage("arq", "restore", s.ID)
 		}
 		b.wantDifferentVGPUs(servers[0], servers[1])
+	})
+}
+
+func TestSubstituteVGPUIsInNoRecordOfAnAllocatedServer(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, others := b.loseARQOnFullCard()
+		b.bootStopped(b.host.Provider(testcloud.MdevParent)) // takes the recorded vGPU
+		slices.SortFunc(others, func(p, q *testcloud.Server) int { return cmp.Compare(p.ARQs()[0].Handle.ID, q.ARQs()[0].Handle.ID) })
+		neighbor := others[0] // has the store's first choice
+		want := neighbor.ARQs()[0].Handle.UUID
+		b.Must(neighbor.DeleteARQs())
+		others[1].Delete()
+		b.Pass(3 * time.Minute)
+
+		b.setStatus(neighbor, "REBUILD", "rebuilding")
+		b.mustManage("arq", "restore", s.ID)
+		b.setStatus(neighbor, "ERROR", "")
+		b.mustManage("arq", "restore", neighbor.ID)
+		if got := neighbor.ARQs()[0].Handle.UUID; got != want {
+			b.Errorf("the neighbor has vGPU %s, want %s", got, want)
+		}
+	})
+}
+
+func TestNeighborWithoutAClaimDoesNotBlockARestore(t *testing.T) {
+	for name, prepare := range map[string]func(b bay, neighbor *testcloud.Server){
+		"it is stopped and has lost the same vGPU": func(b bay, neighbor *testcloud.Server) {
+			b.Must(neighbor.DeleteARQs())
+			b.Must(neighbor.Allocate())
+		},
+		"only its definition is left": func(b bay, neighbor *testcloud.Server) {
+			mdev := neighbor.ARQs()[0].Handle.UUID
+			neighbor.Delete()
+			neighbor.DefineGuestWith(b.host, mdev)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runBay(t, describeTwoMdevParents(), func(b bay) {
+				s, _ := b.loseARQOnFullCard()
+				neighbor := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+				prepare(b, neighbor)
+				b.Pass(3 * time.Minute)
+
+				b.mustManage("arq", "restore", s.ID)
+				neighbor.Delete()
+				b.wantRestart(s, testcloud.MdevParent)
+			})
+		})
+	}
+}
+
+func TestUnitThatNeedsNoARQDoesNotBlockARestore(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, others := b.loseARQOnFullCard()
+		others[0].Delete()
+		b.Pass(3 * time.Minute)
+		direct := b.NewServer()
+		b.Must(direct.Allocate(b.host.Provider(testcloud.MdevParent)))
+		direct.RunOn(b.host)
+		setExtraSpecs(b.Cloud, direct, map[string]string{"resources:VGPU": "1"})
+
+		b.mustManage("arq", "restore", s.ID)
+		direct.Delete()
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
+func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		card := b.host.Provider(testcloud.MdevParent)
+		b.completeRecords(b.bootStopped(card)) // puts the device profile into the backup
+		restore := b.Backup()
+		s := b.bootStopped(card)
+		free := s.ARQs()[0].Handle.UUID
+		owner := b.bootStopped(card)
+		b.setRunning(owner)
+		s.DefineGuestWith(b.host, owner.ARQs()[0].Handle.UUID)
+		restore()
+		b.Pass(3 * time.Minute)
+
+		b.wantRestoreError("is also in the definition of server "+owner.ID, s)
+		b.mustManage("arq", "restore", owner.ID)
+		b.mustManage("arq", "restore", s.ID, "--device", free)
+		b.wantDifferentVGPUs(s, owner)
+		b.wantRestart(s, testcloud.MdevParent)
 	})
 }
