@@ -275,7 +275,8 @@ func (t *tx) reclaimHandle(ctx context.Context, a BindRecord, former formerHandl
 	reason := "other instances hold them, or the host has not removed a mediated device yet"
 	for _, id := range slices.Concat([]int64{former.ID}, compatible, unused) {
 		if user, isOccupied := occupied[id]; isOccupied {
-			reason = "another guest may use one without an ARQ; free a unit of the device, or restore or hard-reboot instance " + user + " first"
+			reason = "another guest may use one without an ARQ; free a unit of the device, or restore or hard-reboot instance " + user +
+				" first; if that server no longer exists, remove its libvirt definition"
 			continue
 		}
 		h, err := t.allocateHandle(ctx, former.DeployableID, []int64{id})

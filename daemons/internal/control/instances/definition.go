@@ -31,10 +31,7 @@ func (v HostView) ChooseReadings(f *reconcile.HostFacts) HostView {
 // addDefinition adds the devices in the server's definition to the clues. The addresses of an uncertain definition count only
 // if the operator names none and the other evidence agrees. If it disagrees, addDefinition sets c.dispute.
 func (r *restoration) addDefinition(ctx context.Context, c *clues) error {
-	defined := r.view.Guests[c.instance]
-	if len(r.Devices) > 0 {
-		defined = slices.DeleteFunc(slices.Clone(defined), func(name string) bool { return len(r.listContenders(name)) > 0 })
-	}
+	defined := slices.DeleteFunc(slices.Clone(r.view.Guests[c.instance]), r.isConceded)
 	alternatives, isUncertain := r.view.Uncertain[c.instance]
 	withAddresses := slices.Concat(c.named, defined)
 	withoutAddresses := slices.Concat(c.named, slices.DeleteFunc(slices.Clone(defined), isAddress))
@@ -54,37 +51,6 @@ func (r *restoration) addDefinition(ctx context.Context, c *clues) error {
 	if reason := findDispute(claims, len(alternatives) > 0); reason != "" {
 		c.named = withoutAddresses
 		c.dispute = refuse("the PCI addresses in its libvirt definition may be outdated, and %s", reason)
-	}
-	return nil
-}
-
-// listContenders returns the other guests that are defined with a mediated device, unless the server runs on it.
-func (r *restoration) listContenders(name string) []string {
-	h := reconcile.Handle{UUID: name}
-	if isAddress(name) || r.runsOn(h) {
-		return nil
-	}
-	return r.listOtherUsers(h)
-}
-
-// checkContestedMdevs refuses a rebuilt plan with a mediated device that another server on the host may have received since the
-// server last ran. The operator can decide by naming a device.
-func (r *restoration) checkContestedMdevs(ctx context.Context) error {
-	for _, a := range r.plan.Devices {
-		isNamed := slices.ContainsFunc(r.Devices, namesHandle(reconcile.Handle{UUID: a.HandleUUID}))
-		if isNamed || slices.Contains(r.plan.Spares, a.HandleUUID) { // the store picks a free handle of a spare
-			continue
-		}
-		for _, contender := range r.listContenders(a.HandleUUID) {
-			other, err := r.Cloud.LookUp(ctx, contender)
-			if err != nil {
-				return err
-			}
-			if strings.EqualFold(other.Host, r.Host) {
-				return refuse("its mediated device %s is also in the definition of server %s; name its devices with --device, "+
-					"and give a free attach handle of the card if the other server has this one", a.HandleUUID, contender)
-			}
-		}
 	}
 	return nil
 }

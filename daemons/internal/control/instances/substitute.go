@@ -89,13 +89,15 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
 			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
 	}
+	// A stopped neighbor with a record starts on its own ARQs, or gets a substitute. A server in ERROR may still be running.
+	isKnownToBeStopped := other.Presence == arq.ServerExists && !isRunning(other.Server)
+	canYield := isKnownToBeStopped && (len(recorded) > 0 || r.server.PowerState.IsOn())
 	for _, h := range p.Handles {
 		if h.Held() || !slices.ContainsFunc(names, namesHandle(h)) {
 			continue
 		}
-		// If both records have the handle, a stopped neighbor gets a substitute at its own restoration.
-		canYield := r.isPlanned(h.UUID) && slices.Contains(recorded, h.UUID) && !isRunning(other.Server)
-		if !canYield && !r.runsOn(h) {
+		staysWithServer := r.runsOn(h) || (r.isPlanned(h.UUID) && canYield)
+		if !staysWithServer {
 			r.plan.Occupied[h.ID] = instance
 		}
 	}

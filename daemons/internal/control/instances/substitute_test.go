@@ -71,8 +71,10 @@ func TestStoppedServerLeavesItsRecordedVGPUToANewerServer(t *testing.T) {
 
 func TestVGPUInAnOutdatedDefinitionReturnsToItsServer(t *testing.T) {
 	for name, prepare := range map[string]func(b bay, s, moved *testcloud.Server){
-		"the server runs on it": func(b bay, s, _ *testcloud.Server) { b.setRunning(s) },
+		"the server runs on it":       func(b bay, s, _ *testcloud.Server) { b.setRunning(s) },
+		"the other server is stopped": func(bay, *testcloud.Server, *testcloud.Server) {},
 		"the other server restarts": func(b bay, s, moved *testcloud.Server) {
+			b.setRunning(moved)
 			b.wantRestoreError("restore or hard-reboot instance "+moved.ID, s)
 			moved.DefineGuest(b.host)
 		},
@@ -176,6 +178,23 @@ func TestNeighborWithoutAClaimDoesNotBlockARestore(t *testing.T) {
 	}
 }
 
+func TestDefinitionOfAnUnknownGuestOccupiesAVGPU(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, _ := b.loseARQOnFullCard()
+		purged := b.Boot(b.host.Provider(testcloud.MdevParent))
+		mdev := purged.ARQs()[0].Handle.UUID
+		purged.Delete()
+		b.Nova.Forget(purged.ID)
+		purged.DefineGuestWith(b.host, mdev)
+		b.Pass(3 * time.Minute)
+
+		b.wantRestoreError("remove its libvirt definition", s)
+		purged.UndefineGuest()
+		b.mustManage("arq", "restore", s.ID)
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
 func TestUnitThatNeedsNoARQDoesNotBlockARestore(t *testing.T) {
 	runBay(t, describeTwoMdevParents(), func(b bay) {
 		s, others := b.loseARQOnFullCard()
@@ -201,11 +220,15 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		free := s.ARQs()[0].Handle.UUID
 		owner := b.bootStopped(card)
 		b.setRunning(owner)
+		third := b.bootStopped(card)
+		taken := third.ARQs()[0].Handle.UUID
 		s.DefineGuestWith(b.host, owner.ARQs()[0].Handle.UUID)
 		restore()
 		b.Pass(3 * time.Minute)
 
 		b.wantRestoreError("is also in the definition of server "+owner.ID, s)
+		b.wantRestoreError("server "+third.ID+" on the same host has one of its devices", s, "--device", taken)
+		b.mustManage("arq", "restore", third.ID)
 		b.mustManage("arq", "restore", owner.ID)
 		b.mustManage("arq", "restore", s.ID, "--device", free)
 		b.wantDifferentVGPUs(s, owner)
