@@ -22,7 +22,10 @@ func (m *Manager) correctFormerDrive(o *observation) {
 	if !isKnown || !former.predates(present.CleanedAt) {
 		return
 	}
-	isFormerOwner := former.hasHadOwnerOf(o.entry)
+	// The listed drive's unidentified guest may be the entry's owner. Recording that owner for the present drive would let its
+	// release skip the check of the content.
+	mayBeUnidentifiedGuest := former.hasUnidentifiedUser() && o.entry.Owner != Owner{} && !present.hasHadOwnerOf(o.entry)
+	isFormerOwner := former.hasHadOwnerOf(o.entry) || mayBeUnidentifiedGuest
 	mayBeFormerOwner := isFormerOwner || o.entry.Owner == Owner{}
 	if o.entry.HasOwner && mayBeFormerOwner { // that owner must not be given the present drive
 		return
@@ -53,6 +56,9 @@ func (c *checkpoint) hasHadOwnerOf(e Entry) bool {
 	}
 	return c.isOwnerErased(e) || slices.ContainsFunc(c.Tenancies, Tenancy{Owner: e.Owner, Binding: e.Binding}.isSame)
 }
+
+// hasUnidentifiedUser reports whether the drive may have been used by an owner that the host could not name.
+func (c *checkpoint) hasUnidentifiedUser() bool { return c.Owner != nil && *c.Owner == Owner{} }
 
 // formerOwnerNoted records that the entry's last owner had another drive at this address, and has no data on this one.
 func formerOwnerNoted(e Entry) change {
