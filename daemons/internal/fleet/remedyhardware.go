@@ -3,6 +3,7 @@ package fleet
 import (
 	"slices"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -22,10 +23,54 @@ func (s site) adviseOnAbsence() remedy.Ways {
 	if len(s.listHolders()) > 0 {
 		return slices.Concat(ways, s.adviseReplacement(), s.adviseLeaving())
 	}
+	if held, isFound := s.findHeldRelative(); isFound {
+		return slices.Concat(ways, held.adviseReplacement(), held.adviseLeaving())
+	}
 	if len(s.devices) == 0 || s.isSet() {
-		ways = append(ways, remedy.NewWay(remedy.Always, remedy.Do(remedy.FitDevice, "fit a new device of the same model in its place")))
+		ways = append(ways, s.adviseFitting())
 	}
 	return append(ways, s.adviseRetirement())
+}
+
+// findHeldRelative returns the site of a held device on one of the site's lost cards. A card is retired with all its
+// functions, so that device's holders must leave first.
+func (s site) findHeldRelative() (_ site, isFound bool) {
+	isOwnCard := map[hardware.Address]bool{} // by first function
+	for _, card := range s.listLostCards() {
+		function, _ := parseFunction(card)
+		isOwnCard[function.FirstFunction()] = true
+	}
+	isOnOwnCard := func(lost string) bool {
+		function, _ := parseFunction(lost)
+		return isOwnCard[function.FirstFunction()]
+	}
+	for i, d := range s.host.Devices {
+		relative := s
+		relative.devices = s.host.Devices[i : i+1]
+		if len(relative.listHolders()) == 0 {
+			continue
+		}
+		relative.address = AddressOf(d.ControlPath.Info)
+		if slices.ContainsFunc(relative.listLostCards(), isOnOwnCard) {
+			return relative, true
+		}
+	}
+	return site{}, false
+}
+
+// adviseFitting returns the way that puts new hardware in the place of a device which no server holds.
+func (s site) adviseFitting() remedy.Way {
+	const fit = "fit a new device of the same model in its place"
+	isLostDrive := slices.ContainsFunc(s.host.Hardware.Lost, func(l hardware.Loss) bool {
+		return l.Type == arq.DeviceTypeNVMe && l.Address.String() == s.address
+	})
+	if !isLostDrive {
+		return remedy.NewWay(remedy.Always, remedy.Do(remedy.FitDevice, fit))
+	}
+	// Unlike a card, a new drive is not matched to the old one by its slot. The loss remains if the slot has a new address.
+	retire := remedy.Manage("device", "retire", s.name, s.address)
+	retire.MayBeNeedless = true
+	return remedy.NewWay(remedy.Always, remedy.Do(remedy.FitDevice, fit+" and wait for the agent's report"), retire)
 }
 
 // adviseRetirement returns the way that removes a device which no server holds, after the given steps.
