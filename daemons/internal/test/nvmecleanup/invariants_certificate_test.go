@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -49,12 +50,19 @@ type use struct {
 
 // isUseLost reports whether no service can know that a server had a drive. The host reports only the drives that it has.
 func (p *simulation) isUseLost(s *testcloud.Server, d *disk) bool {
+	isKnownToHost := !d.isDead() && (p.hasRecordOnHost(s, d) || slices.Contains(p.recordedUses, use{s, d}))
+	return !p.hasStoredRecord(s, d) && !isKnownToHost && p.isBindLost(s, d)
+}
+
+func (p *simulation) hasStoredRecord(s *testcloud.Server, d *disk) bool {
 	var stored int
 	const query = "SELECT COUNT(*) FROM go_cyborg_erase_records WHERE instance_uuid = ? AND LOWER(serial_number) = LOWER(?)"
 	p.Must(p.DB.QueryRow(query, s.ID, d.config.Serial).Scan(&stored))
-	hasRecordOnHost := bytes.Contains(p.readStateFilesOf(d.config.Serial, "records.jsonl"), []byte(s.ID))
-	isKnownToHost := !d.isDead() && (hasRecordOnHost || slices.Contains(p.recordedUses, use{s, d}))
-	return stored == 0 && !isKnownToHost && p.isBindLost(s, d)
+	return stored > 0
+}
+
+func (p *simulation) hasRecordOnHost(s *testcloud.Server, d *disk) bool {
+	return bytes.Contains(p.readStateFilesOf(d.config.Serial, "records.jsonl"), []byte(s.ID))
 }
 
 // checkCertificates checks the certificate of each server that has written to a drive. In some runs it then loses the
@@ -88,8 +96,8 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 			isErased := !slices.ContainsFunc(p.disks[s.ID], p.isUnavailable)
 			// A later erase replaces a lost record, but not if another server had the drive in between.
 			hasLaterUser := func(own *disk) bool { return !bytes.Equal(own.secrets[len(own.secrets)-1], secret) }
-			isLastUser := !slices.ContainsFunc(p.disks[s.ID], hasLaterUser)
-			isProvable := isLastUser || !p.isRecordLost(s)
+			isProofLost := func(own *disk) bool { return hasLaterUser(own) && p.isRecordLost(s, own) }
+			isProvable := !slices.ContainsFunc(p.disks[s.ID], isProofLost)
 			p.checkCertificate(s, d, isErased && p.isUseOnRecord(s) && isProvable)
 		}
 	}
@@ -143,9 +151,15 @@ func (p *simulation) hasRecord(s *testcloud.Server) bool {
 	return stored > 0 || bytes.Contains(p.readStateFiles("records.jsonl"), []byte(s.ID))
 }
 
-// isRecordLost reports whether the server had an erase record, and both copies are gone.
-func (p *simulation) isRecordLost(s *testcloud.Server) bool {
-	return bytes.Contains(p.lostRecords, []byte(s.ID)) && !p.hasRecord(s)
+// isRecordLost reports whether the server had an erase record of a drive, and both copies are gone.
+func (p *simulation) isRecordLost(s *testcloud.Server, d *disk) bool {
+	for line := range bytes.Lines(p.lostRecords) {
+		r, err := pool.ParseRecord(bytes.TrimSpace(line))
+		if err == nil && r.Instance == s.ID && r.Serial == d.config.Serial {
+			return !p.hasStoredRecord(s, d) && !p.hasRecordOnHost(s, d)
+		}
+	}
+	return false
 }
 
 func (p *simulation) checkCertificate(s *testcloud.Server, d *disk, isOwed bool) {
