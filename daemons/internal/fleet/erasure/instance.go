@@ -13,7 +13,10 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
-const changeReuse = "the instance was given the drive again after the erase"
+const (
+	changeReuse      = "the instance was given the drive again after the erase"
+	changeOtherDrive = "the instance had another drive under this device UUID, and that drive has no erase record"
+)
 
 // instanceErase is a record that belongs among the certificates of an instance.
 type instanceErase struct {
@@ -103,6 +106,8 @@ func (ar Archive) certifyInstance(ctx context.Context, filter store.EraseFilter,
 		s.Owner = e.owner
 		if e.isUsedAgain(filter.Instance, unerased) {
 			s.Change = changeReuse
+		} else if slices.ContainsFunc(unerased, e.hasDeviceOf) {
+			s.Change = changeOtherDrive
 		}
 		// Only the ancestry is checked, because later records cannot undo a past erase.
 		result.Certificates = append(result.Certificates, newCertificate(s, e.ancestry, summarizeChains(e.ancestry)))
@@ -123,15 +128,20 @@ func (e evidence) isUsedAgain(instance string, unerased []driveBind) bool {
 	isHeld := slices.ContainsFunc(e.devices, func(d store.DriveUse) bool { return d.IsHeld && strings.EqualFold(d.Holder, instance) })
 	return isHeld || slices.ContainsFunc(unerased, func(b driveBind) bool {
 		_, isDeviceOfDrive := e.findDevice(b.DeviceUUID)
-		return isDeviceOfDrive || b.DeviceUUID == e.record.Device
+		isOtherDrive := b.serial != "" && b.serial != e.record.Serial
+		return !isOtherDrive && (isDeviceOfDrive || e.hasDeviceOf(b))
 	})
 }
+
+// hasDeviceOf reports whether the record has the device UUID of a bind.
+func (e evidence) hasDeviceOf(b driveBind) bool { return b.DeviceUUID == e.record.Device }
 
 // driveBind is an instance's last bind of an NVMe device.
 type driveBind struct {
 	datedBind
-	serial    string // of the drive that the device stood for at the time; empty if unknown
-	isRemoved bool   // the device is no longer in the database
+	serial     string // of the drive that the device stood for at the time; empty if unknown
+	isRemoved  bool   // the device is no longer in the database
+	isReplaced bool   // the device now stands for another drive
 }
 
 func (b driveBind) matches(filter store.EraseFilter) bool {
@@ -174,30 +184,62 @@ func (ar Archive) loadDriveBind(ctx context.Context, a store.BindRecord, named [
 	if b.at, err = ar.Store.BoundAt(ctx, a); err != nil {
 		return b, false, err
 	}
-	if b.serial, err = ar.findBoundSerial(ctx, b.datedBind, named); err != nil {
+	current := store.SerialOf(device.VendorBoardInfo)
+	if b.serial, err = ar.findBoundSerial(ctx, b.datedBind, named, current); err != nil {
 		return b, false, err
 	}
-	b.serial = cmp.Or(b.serial, store.SerialOf(device.VendorBoardInfo))
+	b.serial = cmp.Or(b.serial, current)
+	b.isReplaced = current != "" && current != b.serial
 	return b, b.serial != "" || !b.isRemoved, nil
 }
 
-// findBoundSerial returns the serial number of a bind's drive according to the erase records, or "". The device may stand
-// for another drive now.
-func (ar Archive) findBoundSerial(ctx context.Context, b datedBind, named []Record) (serial string, err error) {
+// findBoundSerial returns the serial number of a bind's drive, or "" if the device has no erase records. The device's
+// current serial number may be that of another drive.
+func (ar Archive) findBoundSerial(ctx context.Context, b datedBind, named []Record, current string) (string, error) {
+	first, beforeBind, err := ar.findErasedSerials(ctx, b)
+	if err != nil {
+		return "", err
+	}
+	afterBind := findNamedSerial(b, named)
+	if afterBind == "" || afterBind == beforeBind {
+		return cmp.Or(beforeBind, first), nil
+	}
+	// After a restore, another drive can be erased under the device's UUID and in the instance's name. The history of cards
+	// shows whether the device changed drives before or after the bind.
+	departed, err := ar.Store.FindDepartedSerial(ctx, b.BindRecord)
+	if err != nil || departed != "" {
+		return departed, err
+	}
+	if current != "" && current == beforeBind { // the host has not reported the other drive yet
+		return current, nil
+	}
+	return afterBind, nil
+}
+
+// findNamedSerial returns the serial number in the instance's newest record of a bind's device since the bind, or "".
+func findNamedSerial(b datedBind, named []Record) string {
 	for _, r := range slices.Backward(named) {
 		if r.Device == b.DeviceUUID && !r.hasMissedDrive() && !r.Stored.Before(b.at) {
-			return r.Serial, nil
+			return r.Serial
 		}
 	}
+	return ""
+}
+
+// findErasedSerials returns the serial numbers in the first record of a bind's device, and in its last one before the bind.
+func (ar Archive) findErasedSerials(ctx context.Context, b datedBind) (first, beforeBind string, err error) {
 	stored, err := ar.Store.EraseRecords(ctx, store.EraseFilter{Host: b.Hostname})
 	for _, record := range stored {
 		r, err := pool.ParseRecord(record.Line)
-		isOfDevice := err == nil && r.Device == b.DeviceUUID
-		if isOfDevice && (serial == "" || !r.Finished.After(b.at)) {
-			serial = r.Serial
+		if err != nil || r.Device != b.DeviceUUID {
+			continue
+		}
+		first = cmp.Or(first, r.Serial)
+		if !r.Finished.After(b.at) {
+			beforeBind = r.Serial
 		}
 	}
-	return serial, err
+	return first, beforeBind, err
 }
 
 // findOrLoadDrive returns the drive with a serial number, or the zero drive for "".
@@ -229,16 +271,16 @@ func (ar Archive) findUnerased(ctx context.Context, filter store.EraseFilter, un
 	}
 	var problems []error
 	for _, d := range devices {
-		isUnerased := slices.ContainsFunc(unerased, func(b driveBind) bool { return b.DeviceUUID == d.UUID })
+		isUnerased := slices.ContainsFunc(unerased, func(b driveBind) bool { return b.DeviceUUID == d.UUID && !b.isReplaced })
 		isOnHost := filter.Host == "" || strings.EqualFold(d.Host, filter.Host)
 		if isOnHost && (isUnerased || strings.EqualFold(d.Instance, filter.Instance)) {
 			problems = append(problems, fmt.Errorf("the instance's drive %s on %q (%s) has no erase record yet", d.UUID, d.Host, d.State))
 		}
 	}
 	for _, b := range unerased {
-		if b.isRemoved && b.matches(filter) {
+		if (b.isRemoved || b.isReplaced) && b.matches(filter) {
 			problems = append(problems, fmt.Errorf("the instance's drive %s on %q was removed and has no erase record for the instance; "+
-				"see cyborg-manage nvme records --serial %q", b.DeviceUUID, b.Hostname, b.serial))
+				"see cyborg-manage nvme records --serial %q, and if the drive still works, fit it and have it erased", b.DeviceUUID, b.Hostname, b.serial))
 		}
 	}
 	return errors.Join(problems...), nil

@@ -1,0 +1,52 @@
+package nvmecleanup_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+func TestCertificateFollowsTheBoundDriveWhenARestoreReusesItsDevice(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a spare has the slot of the dead drive":                126,
+		"the server has also used the spare":                    705,
+		"the server's other drive had the dead drive's UUID":    877,
+		"another drive was renumbered to the dead drive's slot": 991,
+		"the record of the dead drive's erase is lost":          425,
+		"the record of only one of the server's drives is lost": 408,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSeededWorld(t, seed, func(w *world) {
+				p := newSimulation(w)
+				p.hasRestarts = true
+				p.hasRepairs = true
+				p.run()
+			})
+		})
+	}
+}
+
+func TestEraseOfASpareDoesNotCertifyAServerUntilItsOwnDriveIsErased(t *testing.T) {
+	withBuiltInDriver(t, func(w *world) {
+		server := w.bind()
+		restore := w.Backup() // the archived state of the drive has no owner yet
+		server.Delete()
+		pass(3 * time.Minute)
+		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
+		pass(6 * time.Minute)
+		w.reinstall()
+		w.restoreAndRestart(restore)
+		server.Delete()
+		pass(10 * time.Minute)
+		out := w.Manage("nvme", "certificate", "--instance", server.ID)
+		if out.Code != 1 || strings.Contains(out.Stdout, "Certificate of") || !strings.Contains(out.Stderr, `--serial "S1"`) {
+			w.Fatalf("nvme certificate gives %+v, want a refusal that names S1", out)
+		}
+
+		w.Must(w.Drives.Plug(slotTwo, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
+		pass(6 * time.Minute)
+		w.wantCertified(server, " S1\n")
+	})
+}
