@@ -3,6 +3,7 @@ package nvmecleanup_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -163,14 +164,27 @@ func (p *simulation) repair() {
 	if p.Restores > 0 {
 		p.completeRestore()
 	}
-	p.FollowRemedies(p.newOperator())
+	p.followRemedies()
 	if p.isErasing() { // an erase that will fail is no problem yet
 		p.awaitErases()
-		p.FollowRemedies(p.newOperator())
+		p.followRemedies()
 	}
 	p.checkRepaired()
 	if len(p.drives) == 0 {
 		p.fitDrive()
+	}
+}
+
+// followRemedies also repeats the reboots that follow replacements. The API refuses such a reboot while another drive of the
+// server is unidentified, which a later remedy resolves.
+func (p *simulation) followRemedies() {
+	for _, followed := range p.FollowRemedies(p.newOperator()) {
+		for _, g := range p.listSurvivors() {
+			wasRebooted := strings.Contains(followed.Way.String(), "openstack server reboot --hard "+g.ID)
+			if wasRebooted && g.disk.isDead() {
+				p.useReplacements(g.Server)
+			}
+		}
 	}
 }
 
