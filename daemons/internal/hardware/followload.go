@@ -57,6 +57,7 @@ func (f *follower) loadRegistrations(r Register) map[Address]Registration {
 		}
 		byAddress[registered.Address] = registered
 	}
+	f.unregisterHiddenDrives(r, byAddress)
 	if r.Digest == "" {
 		for a, known := range f.record.Known {
 			if known.IDs != "" && !known.IsAbsent && known.Port == nil {
@@ -78,6 +79,41 @@ func (f *follower) loadRegistrations(r Register) map[Address]Registration {
 		byAddress[a] = registered
 	}
 	return byAddress
+}
+
+// unregisterHiddenDrives turns unclaimed drives that show no serial number into candidates for a mistaken drive. They were
+// registered while that drive seemed to be elsewhere, so their registrations do not show that it is absent.
+func (f *follower) unregisterHiddenDrives(r Register, byAddress map[Address]Registration) {
+	for _, mistaken := range r.Functions {
+		if !f.isMistakenDrive(&mistaken) {
+			continue
+		}
+		for _, other := range r.Functions {
+			e := f.present[other.Address]
+			isHidden := e != nil && e.IDs == mistaken.IDs && e.DriveSerial == ""
+			if isHidden && f.isUnclaimed(r, &other) {
+				delete(byAddress, other.Address)
+			}
+		}
+	}
+}
+
+// isMistakenDrive reports whether a protected drive was recognized at the wrong address. The function there shows another
+// serial number, although it has not been replugged since.
+func (f *follower) isMistakenDrive(r *Registration) bool {
+	e := f.present[r.Address]
+	if e == nil || r.WasAbsent || !isInUseOrDisabled(f.devices[r.Address]) {
+		return false
+	}
+	isSameFunction := r.Epoch != "" && r.Epoch == e.Epoch
+	hasOtherSerial := r.DriveSerial != "" && e.DriveSerial != "" && r.DriveSerial != e.DriveSerial
+	return isSameFunction && hasOtherSerial
+}
+
+// isUnclaimed reports whether no device, changed selection or virtual function depends on a registration.
+func (f *follower) isUnclaimed(r Register, card *Registration) bool {
+	isOwnVF := func(vf Registration) bool { return vf.Parent != nil && *vf.Parent == card.Address }
+	return f.devices[card.Address] == nil && card.Former == nil && !slices.ContainsFunc(r.Functions, isOwnVF)
 }
 
 // registerByAddress returns the registration of a function that no census has shown.
