@@ -203,6 +203,21 @@ func guestSeen() change {
 	return change{name: "guest seen", apply: func(c *checkpoint) { c.Owner = &Owner{} }}
 }
 
+// useAttributedToOwner keeps a use from revoking the admission, without which the owner cannot get an unlisted drive back.
+func useAttributedToOwner(usedAt time.Time) change {
+	return change{name: "use attributed to the owner", apply: func(c *checkpoint) { c.AdmittedAt = usedAt }}
+}
+
+// erasedOwnersDropped removes owners, and remembers their bindings so that the ledger cannot revive them again.
+func erasedOwnersDropped(erased []Tenancy) change {
+	return change{name: "erased owners dropped", apply: func(c *checkpoint) {
+		for _, t := range erased {
+			c.noteBinding(t.Binding)
+		}
+		c.Tenancies = slices.DeleteFunc(slices.Clone(c.Tenancies), func(t Tenancy) bool { return slices.Contains(erased, t) })
+	}}
+}
+
 // Free and failed drives.
 
 // cleanConfirmed records the result of a probe that found no change. It saves the current fingerprint, because a power

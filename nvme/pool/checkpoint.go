@@ -64,7 +64,7 @@ type checkpoint struct {
 	Admission  admission `json:"seen,omitempty"`
 	WaitReason string    `json:"waits,omitempty"`
 	// AdmittedAt is when the drive was last admitted, adopted or forced available. Use by the host after both AdmittedAt
-	// and CleanedAt revokes the admission.
+	// and CleanedAt revokes the admission. It also advances to a use that turns out to be an owner's.
 	AdmittedAt time.Time `json:"since,omitzero"`
 	// IsNew is true from an admission until the drive is erased or allocated. StaleOwner is the last owner that the
 	// ledger showed during that time, and is kept until the drive is allocated. That owner may have used a different drive

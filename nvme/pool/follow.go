@@ -147,7 +147,7 @@ func (m *Manager) followUnlisted(ctx context.Context, o *observation) (hasMoved 
 		}
 		former, err := m.dir.load(l)
 		isSameController := err == nil && former.Model == o.current.Model && address.Function == o.address.Function
-		if isSameController && former.lastChange().After(newest.lastChange()) {
+		if isSameController && former.supersedes(newest) {
 			newest = former
 		}
 	}
@@ -205,6 +205,14 @@ func (j *job) checkListing() error {
 
 // lastChange returns when the drive was last admitted or erased.
 func (c checkpoint) lastChange() time.Time { return latest(c.AdmittedAt, c.CleanedAt) }
+
+// supersedes reports whether a checkpoint is more recent than another of the same drive. A copy from a restored archive can
+// have the same last erase, and lack the owner that came after it.
+func (c checkpoint) supersedes(other checkpoint) bool {
+	hasSameLastChange := !c.lastChange().IsZero() && c.lastChange().Equal(other.lastChange())
+	hasGainedOwner := len(c.Tenancies) > 0 && other.IsClean() && other.Withdrawal == ""
+	return c.lastChange().After(other.lastChange()) || (hasSameLastChange && hasGainedOwner)
+}
 
 func (m *Manager) moveDirectories(moves map[location]location) error {
 	for from, to := range moves { // an adoption applies to what was at one address

@@ -141,6 +141,7 @@ func (m *Manager) updateCheckpoint(ctx context.Context, o *observation) {
 	}
 	m.savePlugToken(o)
 	m.updateOwners(ctx, o)
+	m.dropErasedOwners(ctx, o)
 }
 
 // handleKept handles a drive that needs no erase. A drive in an unknown state is not touched.
@@ -187,6 +188,9 @@ func (m *Manager) handleAllocated(o *observation) {
 		m.setReason(o.address, m.ownerObstacle(o))
 	}
 	if !c.isOwnerErased(o.entry) {
+		if o.wasHolderTakenForHost() {
+			m.commitOrLog(c, useAttributedToOwner(o.usedAt))
+		}
 		m.commitOrLog(c, driveAllocated())
 	}
 }
