@@ -103,6 +103,9 @@ func (r *restoration) checkNames(ctx context.Context, names []string) error {
 		advice := "see cyborg-manage host show " + r.Host + "; " + r.adviseSpare()
 		if i := slices.IndexFunc(r.view.Unlisted, func(d UnlistedDrive) bool { return d.Address == name }); i >= 0 {
 			advice = "the agent has not reported that drive: " + cmp.Or(r.view.Unlisted[i].Reason, "wait for its next report")
+			if slices.Contains(r.Devices, name) {
+				advice += r.adviseCopy(r.view.Unlisted[i])
+			}
 		}
 		return fmt.Errorf("host %s has no attach handle with the address or UUID %q; %s", r.Host, name, advice)
 	}

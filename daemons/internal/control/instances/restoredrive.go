@@ -26,7 +26,7 @@ func (r *restoration) checkDrivesAreStored(ctx context.Context) (refusal error) 
 			continue
 		}
 		r.readView(ctx)
-		if !strings.EqualFold(r.view.Owners[d.UUID], r.server.ID) {
+		if !strings.EqualFold(r.view.Owners[d.UUID], r.server.ID) && !r.hidesNamedDrive(d) {
 			continue
 		}
 		hasOtherSerial, err := r.hasOtherSerial(ctx, d.UUID)
@@ -50,6 +50,26 @@ func (r *restoration) checkDrivesAreStored(ctx context.Context) (refusal error) 
 		}
 	}
 	return refusal
+}
+
+// hidesNamedDrive reports whether the operator names a drive without a recorded owner, whose address the database gives to an
+// earlier drive in error. The agent looks for the owner only when that device has made way.
+func (r *restoration) hidesNamedDrive(d *reconcile.Device) bool {
+	owner, isAnswered := r.view.Owners[d.UUID]
+	hasNoOwner := isAnswered && owner == ""
+	isFailedPredecessor := d.State == reconcile.StateError && r.site.Hardware.HasNewHardware(d)
+	return hasNoOwner && isFailedPredecessor && hasNamedDeployable(d, r.Devices)
+}
+
+// adviseCopy returns the way to keep the server's data on a drive that cannot get a device without an erase. It returns "" if
+// the drive is another's, or only waits for a report.
+func (r *restoration) adviseCopy(d UnlistedDrive) string {
+	hasOtherOwner := d.Owner != "" && !strings.EqualFold(d.Owner, r.server.ID)
+	if hasOtherOwner || d.Reason == "" {
+		return ""
+	}
+	return "; adoption erases a drive, so if this one needs it and has the server's data, first stop the server, run cyborg-manage arq restore " +
+		r.server.ID + " --spare ADDRESS, and copy the drive to that spare"
 }
 
 // hasOtherSerial reports whether the agent has another drive at a device's address. Unlike a census, the agent recognizes a drive

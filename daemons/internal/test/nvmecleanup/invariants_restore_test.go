@@ -56,6 +56,19 @@ func (p *simulation) restoreByHand(s *testcloud.Server) {
 		p.Pass(2 * time.Minute)
 		out = p.Manage(command...)
 	}
+	var unbindable []*guest
+	for g := p.findGuestToCopy(s, out.Stderr); g != nil; g = p.findGuestToCopy(s, out.Stderr) {
+		unbindable = append(unbindable, g)
+		healthy = slices.DeleteFunc(healthy, func(address string) bool { return address == g.disk.address })
+		spares := p.provideFreeDrives(len(all) - len(healthy))
+		command = []string{"arq", "restore", s.ID, "--device", strings.Join(healthy, ","), "--spare", strings.Join(spares, ",")}
+		out = p.Manage(command...)
+	}
+	if out.Code == 0 {
+		for _, g := range unbindable {
+			p.copyToSpare(g)
+		}
+	}
 	if dead := len(all) - len(healthy); dead > 0 && strings.Contains(out.Stderr, "cyborg-manage arq restore "+s.ID+" --spare") {
 		command = append(command, "--spare", strings.Join(p.provideFreeDrives(dead), ","))
 		out = p.Manage(command...)
@@ -66,6 +79,35 @@ func (p *simulation) restoreByHand(s *testcloud.Server) {
 		p.Fatalf("%s gives %+v, want the server restored", command, out)
 	}
 	p.useReplacements(s)
+}
+
+// findGuestToCopy returns the guest whose drive a refusal advises to copy, or nil. The advice is not accepted for a drive whose
+// owner the host has recorded, because the server must get that drive back.
+func (p *simulation) findGuestToCopy(s *testcloud.Server, refusal string) *guest {
+	if !strings.Contains(refusal, "copy the drive to that spare") {
+		return nil
+	}
+	for _, g := range p.listGuestsOf(s.ID) {
+		if strings.Contains(refusal, "nvme adopt "+g.disk.address+" ") && !p.hasRecordedOwner(g.disk) {
+			return g
+		}
+	}
+	return nil
+}
+
+// copyToSpare moves a guest and its data to a spare that its server has received.
+func (p *simulation) copyToSpare(g *guest) {
+	p.checkGuestData()
+	addresses, err := g.Start()
+	p.Must(err)
+	i := slices.IndexFunc(addresses, func(address string) bool { return !p.isUsed(p.drives[address]) })
+	if i < 0 {
+		p.Fatalf("server %s starts with %q, want a spare", g.ID, addresses)
+	}
+	p.note("copied ", g.disk.address, " to ", addresses[i])
+	g.disk = p.drives[addresses[i]]
+	g.data = nil
+	p.useDrive(g) // writes the same data
 }
 
 func (p *simulation) stopServer(id string) {
