@@ -24,7 +24,7 @@ func (m *Manager) hostFacts(ctx context.Context, o *observation) erasepolicy.Hos
 	f.IsMissing = !o.isPresent()
 	f.IsWithdrawn = c.Withdrawal != "" && !m.dir.isAdopted(c.location())
 	f.IsOtherControllerHeld = m.describeHeldController(ctx, o) != ""
-	f.IsPaused = m.isPaused(o)
+	f.IsPaused = m.isErasePaused(o)
 	return f
 }
 

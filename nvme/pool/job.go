@@ -22,6 +22,8 @@ type subsystem struct {
 	job         *job
 	pausedUntil time.Time
 	hostUse     map[string]time.Time // last use seen by this process, by address
+
+	isPausedByInspection bool // applies until pausedUntil
 }
 
 // job is background work on one drive. While it runs, only the job writes the drive's checkpoint.
@@ -82,10 +84,26 @@ func (m *Manager) isPaused(o *observation) bool {
 	return time.Now().Before(m.subsystemLocked(o.subsystemKey()).pausedUntil)
 }
 
+// isErasePaused reports whether a pause delays the drive's erase. An adoption overrides the pause after an inspection, which
+// is still running if a restored ledger lists the drive again. It does not override the pause after an unsaved result,
+// because the drive could then be erased in every pass.
+func (m *Manager) isErasePaused(o *observation) bool {
+	if !m.isPaused(o) {
+		return false
+	}
+	if !m.dir.isAdopted(o.saved.location()) {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.subsystemLocked(o.subsystemKey()).isPausedByInspection
+}
+
 func (j *job) pauseFor(d time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.subsystem.pausedUntil = time.Now().Add(d)
+	j.subsystem.isPausedByInspection = j.device == ""
 }
 
 func (m *Manager) endPause(key string) {
