@@ -25,7 +25,7 @@ func (m *Manager) correctFormerDrive(o *observation) {
 	// The listed drive's unidentified guest may be the entry's owner. Recording that owner for the present drive would let its
 	// release skip the check of the content.
 	mayBeUnidentifiedGuest := former.hasUnidentifiedUser() && o.entry.Owner != Owner{} && !present.hasHadOwnerOf(o.entry)
-	isFormerOwner := former.hasHadOwnerOf(o.entry) || mayBeUnidentifiedGuest
+	isFormerOwner := former.hasHadOwnerOf(o.entry) || m.isOwnerOfListedDrive(o.entry) || mayBeUnidentifiedGuest
 	mayBeFormerOwner := isFormerOwner || o.entry.Owner == Owner{}
 	if o.entry.HasOwner && mayBeFormerOwner { // that owner must not be given the present drive
 		return
@@ -47,6 +47,15 @@ func (m *Manager) loadListedDrive(o *observation) (c checkpoint, isKnown bool) {
 		c, err = parseCheckpoint([]byte(o.entry.SavedState))
 	}
 	return c, err == nil && c.location() == listed
+}
+
+// isOwnerOfListedDrive reports whether this host has recorded the entry's owner for the listed drive, at any address. That
+// drive's directory may have moved since the backup, and the archive's copy may predate the bind.
+func (m *Manager) isOwnerOfListedDrive(e Entry) bool {
+	return slices.ContainsFunc(m.dir.locationsOf(e.Drive.Serial), func(l location) bool {
+		c, err := m.dir.load(l)
+		return err == nil && c.hasHadOwnerOf(e)
+	})
 }
 
 // hasHadOwnerOf reports whether the entry's current or last owner has used the drive.
