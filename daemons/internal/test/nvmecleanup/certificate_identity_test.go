@@ -8,26 +8,6 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-func TestCertificateFollowsTheBoundDriveWhenARestoreReusesItsDevice(t *testing.T) {
-	for name, seed := range map[string]uint64{
-		"a spare has the slot of the dead drive":                126,
-		"the server has also used the spare":                    705,
-		"the server's other drive had the dead drive's UUID":    877,
-		"another drive was renumbered to the dead drive's slot": 991,
-		"the record of the dead drive's erase is lost":          425,
-		"the record of only one of the server's drives is lost": 408,
-	} {
-		t.Run(name, func(t *testing.T) {
-			inSeededWorld(t, seed, func(w *world) {
-				p := newSimulation(w)
-				p.hasRestarts = true
-				p.hasRepairs = true
-				p.run()
-			})
-		})
-	}
-}
-
 func TestEraseOfASpareDoesNotCertifyAServerUntilItsOwnDriveIsErased(t *testing.T) {
 	withBuiltInDriver(t, func(w *world) {
 		server := w.bind()

@@ -6,7 +6,33 @@ import "testing"
 func TestRareRepairs(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a backup lists a former drive with an owner that the agent never saw": 630,
+		// An owner in a backup must not be recorded for the drive that has the address now.
+		"the agent never saw the owner of the former drive":      630,
+		"the owner's drive has moved and is listed as allocated": 384,
+		"the owner's drive has moved and is listed as released":  181,
+		"the owner's drive was replaced":                         475,
+
+		// A server must be restored with the data of the drive that the operator names.
+		"an archived copy of the drive's state lacks the owner":  659,
+		"the guest was taken for a process of the host":          483,
+		"the backup revives an owner whose data was erased":      540,
+		"the bind is lost before the agent has seen it":          237,
+		"an earlier drive in error hides a drive without owners": 299,
+
+		// A certificate must follow the bound drive when a restore reuses its device.
+		"a spare has the slot of the dead drive":                126,
+		"the server has also used the spare":                    705,
+		"the server's other drive had the dead drive's UUID":    877,
+		"another drive was renumbered to the dead drive's slot": 991,
+		"the record of the dead drive's erase is lost":          425,
+		"the record of only one of the server's drives is lost": 408,
+
+		// The printed remedies must return every good drive to service.
+		"a restore loses a drive during an erase that succeeds":               646,
+		"a restore loses a drive during an erase that times out":              697,
+		"a withdrawn drive is adopted while an inspection pauses it":          933,
+		"a restore undoes a renumbering while guests hide the serial numbers": 341,
+		"one drive of a mirror is replaced while the other is unidentified":   262,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSeededWorld(t, seed, func(w *world) {
