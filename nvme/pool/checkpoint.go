@@ -165,6 +165,9 @@ func (c *checkpoint) firstOwner() Owner {
 // mayHaveBeenUsed reports whether a guest may have had the drive since it was last known to be clean.
 func (c *checkpoint) mayHaveBeenUsed() bool { return len(c.Tenancies) > 0 || c.Owner != nil }
 
+// hasUnidentifiedUser reports whether the drive may have been used by an owner that the host could not name.
+func (c *checkpoint) hasUnidentifiedUser() bool { return c.Owner != nil && *c.Owner == Owner{} }
+
 // reportsControllers returns whether the drive has several controllers, or the fallback if that is unknown.
 func (c *checkpoint) reportsControllers(fallback bool) bool {
 	return *cmp.Or(c.IsMultiController, &fallback)

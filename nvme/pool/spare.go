@@ -66,9 +66,6 @@ func (c *checkpoint) hasHadOwnerOf(e Entry) bool {
 	return c.isOwnerErased(e) || slices.ContainsFunc(c.Tenancies, Tenancy{Owner: e.Owner, Binding: e.Binding}.isSame)
 }
 
-// hasUnidentifiedUser reports whether the drive may have been used by an owner that the host could not name.
-func (c *checkpoint) hasUnidentifiedUser() bool { return c.Owner != nil && *c.Owner == Owner{} }
-
 // formerOwnerNoted records that the entry's last owner had another drive at this address, and has no data on this one.
 func formerOwnerNoted(e Entry) change {
 	return change{name: "owner of a former drive noted", isRoutine: true, apply: func(c *checkpoint) {

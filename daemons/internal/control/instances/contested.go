@@ -19,9 +19,9 @@ func (r *restoration) listContenders(name string) []string {
 	return r.listOtherUsers(h)
 }
 
-// isConceded reports whether a name in the server's definition is contested, and the operator names the server's attach handles of
-// that deployable.
-func (r *restoration) isConceded(name string) bool {
+// isOverriddenByOperator reports whether --device takes the place of a mediated device in the server's definition. It does if
+// another guest is defined with that device too, and the operator names an attach handle of the same deployable.
+func (r *restoration) isOverriddenByOperator(name string) bool {
 	for _, d := range r.site.Devices {
 		for _, p := range d.Deployables {
 			if hasNamedHandle(&p, r.Devices) && hasNamedHandle(&p, []string{name}) {

@@ -31,7 +31,7 @@ func (v HostView) ChooseReadings(f *reconcile.HostFacts) HostView {
 // addDefinition adds the devices in the server's definition to the clues. The addresses of an uncertain definition count only
 // if the operator names none and the other evidence agrees. If it disagrees, addDefinition sets c.dispute.
 func (r *restoration) addDefinition(ctx context.Context, c *clues) error {
-	defined := slices.DeleteFunc(slices.Clone(r.view.Guests[c.instance]), r.isConceded)
+	defined := slices.DeleteFunc(slices.Clone(r.view.Guests[c.instance]), r.isOverriddenByOperator)
 	alternatives, isUncertain := r.view.Uncertain[c.instance]
 	withAddresses := slices.Concat(c.named, defined)
 	withoutAddresses := slices.Concat(c.named, slices.DeleteFunc(slices.Clone(defined), isAddress))
@@ -53,6 +53,16 @@ func (r *restoration) addDefinition(ctx context.Context, c *clues) error {
 		c.dispute = refuse("the PCI addresses in its libvirt definition may be outdated, and %s", reason)
 	}
 	return nil
+}
+
+// runsOn reports whether the server's guest is running with an attach handle. No other guest can then be using it.
+func (r *restoration) runsOn(h reconcile.Handle) bool {
+	return isRunning(r.server) && slices.Contains(r.view.ListUsers(h), strings.ToLower(r.server.ID))
+}
+
+// listOtherUsers returns the instances other than the server whose definitions have an attach handle.
+func (r *restoration) listOtherUsers(h reconcile.Handle) []string {
+	return slices.DeleteFunc(r.view.ListUsers(h), func(user string) bool { return strings.EqualFold(user, r.server.ID) })
 }
 
 func isAddress(name string) bool {

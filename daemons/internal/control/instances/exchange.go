@@ -31,6 +31,10 @@ func isStopped(server nova.Server) bool {
 	return server.Status == "SHUTOFF" || server.Status == "ERROR"
 }
 
+func isRunning(server nova.Server) bool {
+	return server.PowerState.IsOn() && !isStopped(server)
+}
+
 // readStoppedServer returns a server that Nova confirms to be stopped or in ERROR, without a task.
 func (r Restorer) readStoppedServer(ctx context.Context, instance string) (nova.Server, error) {
 	server, _, err := r.readIdleServer(ctx, instance)

@@ -263,6 +263,15 @@ func (r *restoration) planRecorded(ctx context.Context) error {
 	return r.avoidOccupiedHandles(ctx)
 }
 
+// isNewBind reports whether the server has no ARQ for a bind record.
+func (r *restoration) isNewBind(a store.BindRecord) bool {
+	return !slices.ContainsFunc(r.plan.Current, a.Describes)
+}
+
+func (r *restoration) isPlanned(handleUUID string) bool {
+	return slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == handleUUID })
+}
+
 // writeAllocation writes the server's allocation. It tries an ordinary write first, because allocating reserved units
 // requires the service role. The second write also outlasts concurrent writers of a provider.
 func (r Restorer) writeAllocation(ctx context.Context, instance string, repair allocationRepair) error {

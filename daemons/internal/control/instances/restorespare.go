@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -94,28 +92,6 @@ func (r *restoration) checkSpareIsUnused(ctx context.Context, p *reconcile.Deplo
 		return refuse("%s cannot be a spare, because instance %s uses it without an ARQ; choose another, or restore that server first", p.Name, users[0])
 	}
 	return nil
-}
-
-// listUnboundUsers returns the other instances that have an allocation of a deployable without an ARQ, or are defined with one of
-// its free mediated devices. The store knows only the PCI functions of a definition.
-func (r *restoration) listUnboundUsers(ctx context.Context, p *reconcile.Deployable) ([]string, error) {
-	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range p.Handles {
-		if h.Type == arq.HandleMDEV && !h.Held() {
-			r.readView(ctx)
-			users = append(users, r.listOtherUsers(h)...)
-		}
-	}
-	slices.Sort(users)
-	return slices.Compact(users), nil
-}
-
-// listOtherUsers returns the instances other than the server whose definitions have an attach handle.
-func (r *restoration) listOtherUsers(h reconcile.Handle) []string {
-	return slices.DeleteFunc(r.view.ListUsers(h), func(user string) bool { return strings.EqualFold(user, r.server.ID) })
 }
 
 // addSparesToClues puts the spares in place of the evidence about dead devices. Unless the operator names the other devices,

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -43,12 +42,21 @@ func (r *restoration) needsRebind(p *reconcile.Deployable) bool {
 	})
 }
 
-func (r *restoration) isNewBind(a store.BindRecord) bool {
-	return !slices.ContainsFunc(r.plan.Current, a.Describes)
-}
-
-func isRunning(server nova.Server) bool {
-	return server.PowerState.IsOn() && !isStopped(server)
+// listUnboundUsers returns the other instances that have an allocation of a deployable without an ARQ, or are defined with one of
+// its free mediated devices. The store knows only the PCI functions of a definition.
+func (r *restoration) listUnboundUsers(ctx context.Context, p *reconcile.Deployable) ([]string, error) {
+	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range p.Handles {
+		if h.Type == arq.HandleMDEV && !h.Held() {
+			r.readView(ctx)
+			users = append(users, r.listOtherUsers(h)...)
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users), nil
 }
 
 // listNeighbors is [restoration.listUnboundUsers] for a deployable that servers can share, or that has mediated devices. Other
@@ -89,7 +97,8 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
 			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
 	}
-	// A stopped neighbor with a record starts on its own ARQs, or gets a substitute. A server in ERROR may still be running.
+	// The server keeps its recorded handle against a stopped neighbor in two cases. The neighbor has a record, and so starts on
+	// its own ARQs or gets another handle. Or the server is powered on, and so may be using the handle even in ERROR.
 	isKnownToBeStopped := other.Presence == arq.ServerExists && !isRunning(other.Server)
 	canYield := isKnownToBeStopped && (len(recorded) > 0 || r.server.PowerState.IsOn())
 	for _, h := range p.Handles {
@@ -102,13 +111,4 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		}
 	}
 	return nil
-}
-
-func (r *restoration) isPlanned(handleUUID string) bool {
-	return slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == handleUUID })
-}
-
-// runsOn reports whether the server's guest is running with an attach handle. No other guest can then be using it.
-func (r *restoration) runsOn(h reconcile.Handle) bool {
-	return isRunning(r.server) && slices.Contains(r.view.ListUsers(h), strings.ToLower(r.server.ID))
 }

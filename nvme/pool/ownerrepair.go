@@ -5,15 +5,14 @@ import (
 	"slices"
 )
 
-// This file corrects what a checkpoint has recorded under a ledger that was empty or out of date.
+// This file corrects the owners and uses that a checkpoint has recorded under a ledger that was empty or out of date.
 
 // wasHolderTakenForHost reports whether an allocated drive has a recorded use by the host that its holder explains. While the
 // ledger lacks a drive, a guest whose bind the manager has not seen looks like a process of the host.
 func (o *observation) wasHolderTakenForHost() bool {
 	c := &o.saved
-	hadUnknownGuest := c.Owner != nil && *c.Owner == Owner{}
 	hasNamedOwner := c.firstOwner() != Owner{}
-	isGuestIdentified := hadUnknownGuest && hasNamedOwner
+	isGuestIdentified := c.hasUnidentifiedUser() && hasNamedOwner
 	return isGuestIdentified && o.isPresent() && c.Withdrawal == "" && c.predates(o.usedAt)
 }
 
