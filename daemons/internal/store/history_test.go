@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,6 +45,7 @@ func TestIntegrationHistory(t *testing.T) {
 				h.testReadsUseIndexes()
 			}
 			h.testPurgeKeepsActionsAndOpenProblems()
+			h.testDepartureAppliesToEarlierBinds()
 		})
 	}
 }
@@ -237,6 +239,20 @@ func (h *historyTest) testPurgeKeepsActionsAndOpenProblems() {
 	h.wantEvents(store.EventProblemStarted, 1)
 	h.wantEvents(store.EventProblemEnded, 0)
 	h.wantEvents(store.EventAction, 2)
+}
+
+func (h *historyTest) testDepartureAppliesToEarlierBinds() {
+	label, err := json.Marshal(store.CardLabel{DriveSerial: "S1"})
+	testutil.Must(h, err)
+	const update = "UPDATE go_cyborg_events SET kind = '%s', last_bind = 7, card_label = '%s'"
+	testutil.Must(h, errOf(h.Raw().Exec(fmt.Sprintf(update, store.EventReplaced, label))))
+
+	for bind, want := range map[int64]string{7: "S1", 8: ""} {
+		got, err := h.FindDepartedSerial(h.Context(), store.BindRecord{ID: bind, DeviceUUID: h.device})
+		if got != want || err != nil {
+			h.Errorf("FindDepartedSerial() of bind %d = %q, %v; want %q", bind, got, err, want)
+		}
+	}
 }
 
 // MySQL, unlike MariaDB, uses no index to compare a column with a binary string from another table.

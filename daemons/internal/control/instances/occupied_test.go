@@ -114,6 +114,21 @@ func TestVGPUIsNotBoundAgainWhileANewerServerIsUnidentified(t *testing.T) {
 	})
 }
 
+func TestVGPUIsBoundAgainAfterAnUnknownConsumerIsRemoved(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		card := b.host.Provider(testcloud.MdevParent)
+		s, _ := b.loseARQOnFullCard()
+		unknown := b.NewServer()
+		b.Must(unknown.Allocate(card))
+		b.Nova.Forget(unknown.ID)
+
+		b.wantRestoreError("allocation unset --provider "+card.UUID+" "+unknown.ID, s)
+		b.Must(unknown.Allocate())
+		b.mustManage("arq", "restore", s.ID)
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
 func TestServersWithRecordsDoNotWaitForEachOther(t *testing.T) {
 	runBay(t, describeTwoMdevParents(), func(b bay) {
 		first, servers := b.loseARQOnFullCard()
