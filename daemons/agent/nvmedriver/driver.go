@@ -39,7 +39,8 @@ func New(cfg Config) (*Driver, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	manager, err := pool.NewManager(cfg.poolConfig(), ledger.Conductor{Cleanups: cfg.Cleanups, Records: cfg.Records, Owners: cfg.Owners})
+	conductor := ledger.Conductor{Cleanups: cfg.Cleanups, Records: cfg.Records, Owners: cfg.Owners}
+	manager, err := pool.NewManager(cfg.poolConfig(), driveLedger{conductor})
 	if cfg.Host == "" {
 		err = errors.Join(errors.New("[DEFAULT] host is empty; resource provider names start with it"), err)
 	}

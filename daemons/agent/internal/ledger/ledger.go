@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -73,14 +72,9 @@ func (l Conductor) BeginAfter(ctx context.Context, device, attempt string, recor
 	return convertError(l.Owners.Begin(ctx, device, attempt, owners))
 }
 
-// Finish implements [pool.Ledger]. It refuses the result for a device that the database has lost. A retry would never end,
-// because a drive is not registered again while its job runs.
+// Finish implements [pool.Ledger].
 func (l Conductor) Finish(ctx context.Context, device, attempt string, outcome nvme.State, reason string) error {
-	err := l.Cleanups.Finish(ctx, device, attempt, cyborg.DeviceState(outcome), reason)
-	if _, isUnknown := errors.AsType[*arq.NotFoundError](err); isUnknown {
-		return &pool.RefusedError{Device: device, Reason: "it is not in the database"}
-	}
-	return convertError(err)
+	return convertError(l.Cleanups.Finish(ctx, device, attempt, cyborg.DeviceState(outcome), reason))
 }
 
 // Postpone implements [pool.Ledger].
