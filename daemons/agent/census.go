@@ -95,9 +95,30 @@ func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 		if s.Parent == nil {
 			e.Epoch = cmp.Or(e.Epoch, census.BootID)
 		}
+		isHiddenDrive := s.IsDrive && s.Parent == nil && s.DriveSerial == ""
+		if isHiddenDrive {
+			e.DriveSerial = a.recallSerial(s.Address)
+		}
 		census.Functions = append(census.Functions, e)
 	}
 	return census
+}
+
+// serialFinder is an optional interface of a [Driver] that remembers the drives which guests have taken from the host. The agent
+// calls it without the driver's lock.
+type serialFinder interface {
+	FindSerial(address string) string
+}
+
+// recallSerial returns the serial number of a hidden drive, or "". The conductor remembers it too, but a restored database may
+// have that of the address's former drive.
+func (a *Agent) recallSerial(address pci.Address) (serial string) {
+	for _, d := range a.cfg.Drivers {
+		if finder, ok := d.(serialFinder); ok && serial == "" {
+			serial = finder.FindSerial(address.String())
+		}
+	}
+	return hwtext.Escape(serial)
 }
 
 // escapeIdentity makes the evidence of a custom [Inspector] reach the conductor unchanged, so that both compute one digest.

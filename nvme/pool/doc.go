@@ -35,7 +35,8 @@
 // A [Pool] recognizes drives with [pci.Reidentify]. A drive keeps its owner or its pending erase at its new address, which
 // [Pool.List] shows. If the evidence is ambiguous, the drives concerned are neither assigned nor erased until an operator
 // binds them to the nvme driver. Another driver, such as vfio-pci, hides a drive's serial number. Such a drive counts as
-// unmoved if its position is unchanged, so a swap in place goes unseen. The ledger of a [Manager] must move its own entries.
+// unmoved if its position is unchanged, so a swap in place goes unseen. The ledger of a [Manager] must move its own entries;
+// see [Manager.FindSerial].
 //
 // # Crashes and concurrency
 //

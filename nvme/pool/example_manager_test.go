@@ -123,5 +123,11 @@ func ExampleManager() {
 	}
 	records, err := pool.ReadRecords(dir, "S1")
 	fmt.Println(records[0].Address, records[0].Result, err)
-	// Output: 0000:5e:00.0 clean <nil>
+
+	// Before a ledger trusts a stored address, it checks the drive there, even if a guest has it.
+	check(host.Assign("0000:5e:00.0", "guest"))
+	fmt.Println(m.FindSerial("0000:5e:00.0"))
+	// Output:
+	// 0000:5e:00.0 clean <nil>
+	// S1
 }

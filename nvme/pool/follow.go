@@ -110,21 +110,13 @@ func planMoves(saved map[location]checkpoint, listings map[string]listing) map[l
 
 // isMoveContradicted reports whether the drives themselves show that the ledger is out of date, as a restored one can be.
 func (m *Manager) isMoveContradicted(from, to location) bool {
-	if occupant := m.findSerial(to.address); occupant != "" {
+	if occupant := m.FindSerial(to.address); occupant != "" {
 		return occupant != to.serial
 	}
-	if remaining := m.findSerial(from.address); remaining != "" {
+	if remaining := m.FindSerial(from.address); remaining != "" {
 		return remaining == from.serial
 	}
 	return m.leadsToVacantSlot(from, to)
-}
-
-// findSerial returns the serial number of the drive at an address, or "". A drive that a guest uses is known until it is replugged.
-func (m *Manager) findSerial(address string) string {
-	if drive, _ := m.cfg.findDrive(address); drive.Serial != "" { // an error is no evidence
-		return drive.Serial
-	}
-	return m.dir.findPlugged(address, m.cfg.Machine.Plugged(address)).Serial
 }
 
 // followUnlisted moves the directory of a drive that has an owner, and has changed its address without the ledger. The drive

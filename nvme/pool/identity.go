@@ -44,6 +44,16 @@ func (m *Manager) identify(device pci.Device) Drive {
 	return drive
 }
 
+// FindSerial returns the serial number of the drive at an address, or "" if it is unknown. An admitted drive that vfio-pci
+// hides remains known until it is replugged or the host boots. A ledger needs this evidence to move its entries.
+// FindSerial changes nothing, and works before [Manager.Start].
+func (m *Manager) FindSerial(address string) string {
+	if drive, _ := m.cfg.findDrive(address); drive.Serial != "" { // an error is no evidence
+		return drive.Serial
+	}
+	return m.dir.findPlugged(address, m.cfg.Machine.Plugged(address)).Serial
+}
+
 // findDrive calls Machine.Find, whose texts may be any bytes, and converts them as package nvme does.
 func (c Config) findDrive(address string) (Drive, error) {
 	drive, err := c.Machine.Find(address)

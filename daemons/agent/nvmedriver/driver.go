@@ -93,6 +93,10 @@ func (d *Driver) Discover(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	return devices, nil
 }
 
+// FindSerial tells the agent which drive is at an address, even while a guest has it; see [pool.Manager.FindSerial].
+// A driver that wraps this one must keep the method.
+func (d *Driver) FindSerial(address string) string { return d.manager.FindSerial(address) }
+
 // Clean implements [agent.Custodian]. It only triggers an early check of the drives; the device is erased only if its
 // stored state requires it.
 func (d *Driver) Clean(_ context.Context, device string) string {

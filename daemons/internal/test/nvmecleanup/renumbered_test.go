@@ -186,3 +186,26 @@ func TestUpgradeReturnsADriveThatHadMovedBefore(t *testing.T) {
 		w.wantErasedAfterDelete(second, slotThree)
 	})
 }
+
+func TestRestoreDoesNotUndoAMoveOfDrivesThatGuestsHide(t *testing.T) {
+	t.Parallel()
+	for name, moves := range map[string]map[string]string{
+		"shift": {slotOne: slotTwo, slotTwo: slotThree},
+		"swap":  {slotOne: slotTwo, slotTwo: slotOne},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoppedServers(t, func(w *world, first, second *testcloud.Server) {
+				restore := w.backupAll()
+				w.rebootWith(moves, func() {})
+				w.Must(w.Drives.Assign(moves[slotOne], first.ID))
+				w.Must(w.Drives.Assign(moves[slotTwo], second.ID))
+				w.restoreAndRestart(restore)
+
+				w.wantOwnDrive(first, moves[slotOne])
+				w.wantOwnDrive(second, moves[slotTwo])
+				w.Drives.Leave(moves[slotOne])
+				w.wantErasedAfterDelete(first, moves[slotOne])
+			})
+		})
+	}
+}
