@@ -168,15 +168,21 @@ func (c *checkpoint) mayHaveBeenUsed() bool { return len(c.Tenancies) > 0 || c.O
 // hasUnidentifiedUser reports whether the drive may have been used by an owner that the host could not name.
 func (c *checkpoint) hasUnidentifiedUser() bool { return c.Owner != nil && *c.Owner == Owner{} }
 
+// hasRecordedOwner is like mayHaveBeenUsed, but ignores an unidentified user.
+func (c *checkpoint) hasRecordedOwner() bool {
+	hasNamedUser := c.Owner != nil && !c.hasUnidentifiedUser()
+	return len(c.Tenancies) > 0 || hasNamedUser
+}
+
 // reportsControllers returns whether the drive has several controllers, or the fallback if that is unknown.
 func (c *checkpoint) reportsControllers(fallback bool) bool {
 	return *cmp.Or(c.IsMultiController, &fallback)
 }
 
 // isEraseAfterOwner reports whether the drive's content is an owner's. If not, the content must be checked before it is
-// erased.
+// erased. An unidentified user has not released the drive if the entry names an owner whose data was erased earlier.
 func (c *checkpoint) isEraseAfterOwner(e Entry) bool {
-	return c.mayHaveBeenReleased(e) && (c.mayHaveBeenUsed() || !c.isOwnerErased(e))
+	return c.mayHaveBeenReleased(e) && (c.hasRecordedOwner() || !c.isOwnerErased(e))
 }
 
 // mayHaveBeenReleased reports whether the entry may be pending because an owner released the drive. It is false for the

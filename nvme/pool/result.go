@@ -66,9 +66,8 @@ func (c *checkpoint) isRepeatErase(e Entry) bool {
 	if c.CleanedAt.IsZero() {
 		return false
 	}
-	hasNewOwner := len(c.Tenancies) > 0 || c.Owner != nil
 	// A ledger that was restored from a backup shows a release again.
-	isPastRelease := !hasNewOwner && c.Attempt.Owner != Owner{} && c.Attempt.Owner == e.Owner && c.isOwnerErased(e)
+	isPastRelease := !c.hasRecordedOwner() && c.Attempt.Owner != Owner{} && c.Attempt.Owner == e.Owner && c.isOwnerErased(e)
 	return isPastRelease || c.DirtiedAt.After(c.CleanedAt)
 }
 

@@ -22,10 +22,10 @@ func (m *Manager) correctFormerDrive(o *observation) {
 	if !isKnown || !former.predates(present.CleanedAt) {
 		return
 	}
-	// The listed drive's unidentified guest may be the entry's owner. Recording that owner for the present drive would let its
+	// An owner that the host has never seen belongs to the listed drive. Recording it for the present drive would let its
 	// release skip the check of the content.
-	mayBeUnidentifiedGuest := former.hasUnidentifiedUser() && o.entry.Owner != Owner{} && !present.hasHadOwnerOf(o.entry)
-	isFormerOwner := former.hasHadOwnerOf(o.entry) || m.isOwnerOfListedDrive(o.entry) || mayBeUnidentifiedGuest
+	isUnseenOwner := o.entry.Owner != Owner{} && !present.hasHadOwnerOf(o.entry)
+	isFormerOwner := isUnseenOwner || former.hasHadOwnerOf(o.entry) || m.isOwnerOfListedDrive(o.entry)
 	mayBeFormerOwner := isFormerOwner || o.entry.Owner == Owner{}
 	if o.entry.HasOwner && mayBeFormerOwner { // that owner must not be given the present drive
 		return

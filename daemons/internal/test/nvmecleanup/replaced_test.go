@@ -84,3 +84,25 @@ func TestReplacementOfAFailedDriveIsAdmittedAfterForce(t *testing.T) {
 		}
 	})
 }
+
+func TestUnseenOwnerOfAFormerDriveDoesNotReleaseThePresentOne(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		beforeBind := w.backupAll()
+		w.StopAgent()
+		w.bind().Delete()
+		afterRelease := w.backupAll()
+		beforeBind() // the host never learns of that owner
+		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
+		w.StartAgent()
+		pass(6 * time.Minute)
+		w.StopAgent()
+		newer := w.runTenant()
+		w.Drives.Leave(slotOne)
+
+		w.restoreAndRestart(afterRelease)
+		w.wantWithheld("nvme adopt")
+		newer.Delete()
+		w.adoptAndRetry(slotOne, "S2")
+		w.wantErased()
+	})
+}

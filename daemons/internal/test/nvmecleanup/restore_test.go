@@ -583,3 +583,25 @@ func TestAllowEraseClearsTheOwnerOfAControllerThatIsOutOfUse(t *testing.T) {
 		w.want(reconcile.StateAvailable, 0)
 	})
 }
+
+func TestReplayedReleaseDoesNotEraseAnUnidentifiedGuestsData(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		whileFree := w.backupAll()
+		former := w.bind()
+		whileAllocated := w.backupAll()
+		former.Delete()
+		pass(3 * time.Minute)
+		w.StopAgent()
+		newer := w.runTenant()
+		w.restoreAndRestart(whileFree) // the agent sees a guest that it cannot name
+
+		w.restoreAndRestart(whileAllocated)
+		former.Delete()
+		w.Drives.Leave(slotOne)
+		pass(4 * time.Minute)
+		w.wantWithheld("nvme adopt")
+		newer.Delete()
+		w.adoptAndRetry(slotOne, "S1")
+		w.wantErased()
+	})
+}
