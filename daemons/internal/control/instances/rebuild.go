@@ -79,9 +79,7 @@ func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Devi
 	if c.profiles, err = r.Store.Profiles(ctx); err != nil {
 		return c, err
 	}
-	if i := slices.IndexFunc(c.profiles, func(p store.Profile) bool { return p.Name == r.server.Flavor.Profile() }); i >= 0 {
-		c.profile = c.profiles[i]
-	}
+	c.profile, _ = findProfile(c.profiles, r.server.Flavor.Profile())
 	r.readView(ctx)
 	c.owners = r.view.Owners
 	for _, q := range filterBound(r.plan.Current) {
@@ -91,6 +89,14 @@ func (r *restoration) collectClues(ctx context.Context, devices []reconcile.Devi
 	}
 	err = r.addDefinition(ctx, &c)
 	return c, err
+}
+
+func findProfile(profiles []store.Profile, name string) (_ store.Profile, isFound bool) {
+	i := slices.IndexFunc(profiles, func(p store.Profile) bool { return p.Name == name })
+	if i < 0 {
+		return store.Profile{}, false
+	}
+	return profiles[i], true
 }
 
 // checkNames fails unless each of the operator's names is that of an attach handle.
