@@ -1,6 +1,9 @@
 package store
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // FindDepartedSerial returns the serial number that a bind's device had when it was next removed or given another drive. It
 // returns "" if the history of cards has no such event.
@@ -17,4 +20,17 @@ func (s *Store) FindDepartedSerial(ctx context.Context, b BindRecord) (serial st
 		return err
 	})
 	return serial, err
+}
+
+// HasHistorySince reports whether the history of cards has an event from the given time or before.
+func (s *Store) HasHistorySince(ctx context.Context, since time.Time) (hasHistory bool, err error) {
+	err = s.readWithoutTx(ctx, "HasHistorySince", func(t *tx) error {
+		if present, err := t.hasVersion(ctx, eventVersion); !present {
+			return err
+		}
+		oldest, err := t.readEvents(ctx, " ORDER BY id LIMIT 1")
+		hasHistory = len(oldest) > 0 && !oldest[0].Time.After(since)
+		return err
+	})
+	return hasHistory, err
 }

@@ -46,6 +46,7 @@ func TestIntegrationHistory(t *testing.T) {
 			}
 			h.testPurgeKeepsActionsAndOpenProblems()
 			h.testDepartureAppliesToEarlierBinds()
+			h.testHistoryBeginsWithItsOldestEvent()
 		})
 	}
 }
@@ -251,6 +252,14 @@ func (h *historyTest) testDepartureAppliesToEarlierBinds() {
 		got, err := h.FindDepartedSerial(h.Context(), store.BindRecord{ID: bind, DeviceUUID: h.device})
 		if got != want || err != nil {
 			h.Errorf("FindDepartedSerial() of bind %d = %q, %v; want %q", bind, got, err, want)
+		}
+	}
+}
+
+func (h *historyTest) testHistoryBeginsWithItsOldestEvent() {
+	for days, want := range map[int]bool{-30: false, 1: true} {
+		if got, err := h.HasHistorySince(h.Context(), h.now.AddDate(0, 0, days)); got != want || err != nil {
+			h.Errorf("HasHistorySince(now %+d days) = %t, %v; want %t", days, got, err, want)
 		}
 	}
 }

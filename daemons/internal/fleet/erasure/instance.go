@@ -141,6 +141,7 @@ type driveBind struct {
 	datedBind
 	serial     string // of the drive that the device stood for at the time; empty if unknown
 	isRemoved  bool   // the device is no longer in the database
+	isRetained bool   // the device has been in the database since the bind
 	isReplaced bool   // the device now stands for another drive
 }
 
@@ -184,8 +185,9 @@ func (ar Archive) loadDriveBind(ctx context.Context, a store.BindRecord, named [
 	if b.at, err = ar.Store.BoundAt(ctx, a); err != nil {
 		return b, false, err
 	}
+	b.isRetained = !b.isRemoved && device.CreatedAt != nil && !device.CreatedAt.After(b.at)
 	current := store.SerialOf(device.VendorBoardInfo)
-	if b.serial, err = ar.findBoundSerial(ctx, b.datedBind, named, current); err != nil {
+	if b.serial, err = ar.findBoundSerial(ctx, b, named, current); err != nil {
 		return b, false, err
 	}
 	b.serial = cmp.Or(b.serial, current)
@@ -195,12 +197,12 @@ func (ar Archive) loadDriveBind(ctx context.Context, a store.BindRecord, named [
 
 // findBoundSerial returns the serial number of a bind's drive, or "" if the device has no erase records. The device's
 // current serial number may be that of another drive.
-func (ar Archive) findBoundSerial(ctx context.Context, b datedBind, named []Record, current string) (string, error) {
-	first, beforeBind, err := ar.findErasedSerials(ctx, b)
+func (ar Archive) findBoundSerial(ctx context.Context, b driveBind, named []Record, current string) (string, error) {
+	first, beforeBind, err := ar.findErasedSerials(ctx, b.datedBind)
 	if err != nil {
 		return "", err
 	}
-	afterBind := findNamedSerial(b, named)
+	afterBind := findNamedSerial(b.datedBind, named)
 	if afterBind == "" || afterBind == beforeBind {
 		return cmp.Or(beforeBind, first), nil
 	}
@@ -213,7 +215,12 @@ func (ar Archive) findBoundSerial(ctx context.Context, b datedBind, named []Reco
 	if current != "" && current == beforeBind { // the host has not reported the other drive yet
 		return current, nil
 	}
-	return afterBind, nil
+	// The lack of an event proves nothing if the history is younger than the bind, or if a purge may have deleted the event.
+	hasHistory, err := ar.Store.HasHistorySince(ctx, b.at)
+	if hasHistory && b.isRetained {
+		return afterBind, nil
+	}
+	return cmp.Or(beforeBind, afterBind), err
 }
 
 // findNamedSerial returns the serial number in the instance's newest record of a bind's device since the bind, or "".

@@ -8,6 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
+func (w *world) loseHistory() { w.Exec("DELETE FROM go_cyborg_events") }
+
 func TestEraseOfASpareDoesNotCertifyAServerUntilItsOwnDriveIsErased(t *testing.T) {
 	withBuiltInDriver(t, func(w *world) {
 		server := w.bind()
@@ -28,5 +30,15 @@ func TestEraseOfASpareDoesNotCertifyAServerUntilItsOwnDriveIsErased(t *testing.T
 		w.Must(w.Drives.Plug(slotTwo, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		pass(6 * time.Minute)
 		w.wantCertified(server, " S1\n")
+	})
+}
+
+func TestServerOfAReplacementDriveIsCertifiedWithoutTheHistory(t *testing.T) {
+	withBuiltInDriver(t, func(w *world) {
+		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
+		pass(6 * time.Minute)
+		server := w.useDrive()
+		w.loseHistory()
+		w.wantCertified(server, " S2\n")
 	})
 }

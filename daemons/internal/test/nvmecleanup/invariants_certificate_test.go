@@ -86,6 +86,19 @@ func (p *simulation) checkCertificates() {
 	p.checkCertificatesOfKnownServers()
 }
 
+// checkCertificatesWithoutHistory checks that a database without the history of cards issues no certificate for a dead drive's
+// successor. It may refuse a certificate that it could otherwise issue.
+func (p *simulation) checkCertificatesWithoutHistory() {
+	p.loseHistory()
+	for _, s := range p.servers {
+		for _, d := range p.disks[s.ID] {
+			if d.isDead() {
+				p.checkCertificate(s, d, false)
+			}
+		}
+	}
+}
+
 func (p *simulation) checkCertificatesOfKnownServers() {
 	if out := p.Manage("nvme", "verify-chain"); strings.Contains(out.Stdout, "BROKEN") {
 		p.complain("a chain of records is broken:\n" + out.Stdout)

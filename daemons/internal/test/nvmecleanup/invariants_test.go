@@ -326,6 +326,7 @@ func (p *simulation) run() {
 	p.recoverAll()
 	p.checkInvariants(true)
 	p.checkCertificates()
+	p.checkCertificatesWithoutHistory()
 }
 
 func (p *simulation) start() {
