@@ -2,8 +2,6 @@ package instances
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -22,9 +20,6 @@ func (r *restoration) avoidOccupiedHandles(ctx context.Context) error {
 		for _, p := range d.Deployables {
 			if !r.needsRebind(&p) {
 				continue
-			}
-			if err := r.checkUnseenServers(ctx, &p); err != nil {
-				return err
 			}
 			neighbors, err := r.listNeighbors(ctx, &d, &p)
 			if err != nil {
@@ -47,58 +42,8 @@ func (r *restoration) needsRebind(p *reconcile.Deployable) bool {
 	})
 }
 
-// checkUnseenServers refuses if a server that only Nova knows may have a mediated device of a deployable. That takes a restore of
-// both the database and Placement, and a host that shows no definitions.
-func (r *restoration) checkUnseenServers(ctx context.Context, p *reconcile.Deployable) error {
-	if p.Handles[0].Type != arq.HandleMDEV {
-		return nil
-	}
-	r.readView(ctx)
-	showsDefinitions := !r.isViewPartial && len(r.view.Guests) > 0
-	if showsDefinitions {
-		return nil
-	}
-	nodes, err := r.Cloud.Nova.ServersWithProfile(ctx)
-	if err != nil {
-		return fmt.Errorf("host %s shows no libvirt definitions, and Nova cannot list its servers: %w; repair either and try again", r.Host, err)
-	}
-	for _, instance := range slices.Sorted(maps.Keys(nodes)) {
-		isNeighbor := strings.EqualFold(nodes[instance], r.Host) && !strings.EqualFold(instance, r.server.ID)
-		if _, isDefined := r.view.Guests[instance]; isDefined || !isNeighbor {
-			continue
-		}
-		if err := r.checkUnseenServer(ctx, instance, p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkUnseenServer refuses if a deployable fits another server's flavor, and neither a record nor an allocation shows that
-// server's devices.
-func (r *restoration) checkUnseenServer(ctx context.Context, instance string, p *reconcile.Deployable) error {
-	other, err := r.Cloud.LookUp(ctx, instance)
-	if err != nil || other.Presence != arq.ServerExists {
-		return err
-	}
-	rec, err := r.readRecord(ctx, other.Server, r.tree)
-	if err != nil || !rec.needsRebuild() || len(rec.units) > 0 {
-		return err
-	}
-	profiles, err := r.Store.Profiles(ctx)
-	if err != nil {
-		return err
-	}
-	profile, hasProfile := findProfile(profiles, other.Server.Flavor.Profile())
-	if !(clues{profile: profile}).mayUse(p, hasProfile) {
-		return nil
-	}
-	return refuse("server %s may have a unit of %s without an ARQ or an allocation, and the host shows no libvirt definition of it; "+
-		"start the agent, or restore that server first, with --device", instance, p.Name)
-}
-
-// listUnboundUsers returns the other instances that have an allocation of a deployable without an ARQ, or are defined with one of
-// its free mediated devices. The store knows only the PCI functions of a definition.
+// listUnboundUsers returns the other instances that have an allocation of a deployable without an ARQ, or are defined or recorded with
+// one of its free mediated devices. The store knows only the PCI functions of a definition.
 func (r *restoration) listUnboundUsers(ctx context.Context, p *reconcile.Deployable) ([]string, error) {
 	users, err := r.Cloud.listUnboundConsumers(ctx, r.Store, p.Provider(), r.server.ID)
 	if err != nil {
@@ -110,6 +55,11 @@ func (r *restoration) listUnboundUsers(ctx context.Context, p *reconcile.Deploya
 			users = append(users, r.listOtherUsers(h)...)
 		}
 	}
+	unseen, err := r.listUnseenUsers(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	users = append(users, unseen...)
 	slices.Sort(users)
 	return slices.Compact(users), nil
 }

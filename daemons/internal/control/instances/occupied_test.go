@@ -250,26 +250,3 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		b.wantRestart(s, testcloud.MdevParent)
 	})
 }
-
-func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
-	runBay(t, describeTwoMdevParents(), func(b bay) {
-		s, others := b.loseARQOnFullCard()
-		restore := b.backUpWithPlacement()
-		newer := b.bootStopped(b.host.Provider(testcloud.MdevParent))
-		mdev := newer.ARQs()[0].Handle.UUID
-		restore()
-		others[0].Delete()
-		b.Pass(3 * time.Minute)
-		b.host.StopAgent()
-
-		b.wantRestoreError("server "+newer.ID+" may have a unit of", s)
-		b.host.StartAgent()
-		b.mustManage("arq", "restore", s.ID, "--dry-run")
-		b.host.StopAgent()
-		b.wantRestoreError("the ARQs are restored", newer, "--device", mdev)
-		b.wantRestoreError("the ARQs are restored", s)
-		b.host.StartAgent()
-		b.mustManage("arq", "restore", s.ID) // creates the vGPU
-		b.wantDifferentVGPUs(s, newer)
-	})
-}
