@@ -22,8 +22,8 @@ func (m *Manager) correctFormerDrive(o *observation) {
 	if !isKnown || !former.predates(present.CleanedAt) {
 		return
 	}
-	// An owner that the host has never seen belongs to the listed drive. Recording it for the present drive would let its
-	// release skip the check of the content.
+	// An owner that the host has never seen may have had the listed drive. Recording it for the present drive would let its
+	// release skip the check of the content. If it did have the present drive, that drive needs an adoption afterwards.
 	isUnseenOwner := o.entry.Owner != Owner{} && !present.hasHadOwnerOf(o.entry)
 	isFormerOwner := isUnseenOwner || former.hasHadOwnerOf(o.entry) || m.isOwnerOfListedDrive(o.entry)
 	mayBeFormerOwner := isFormerOwner || o.entry.Owner == Owner{}

@@ -108,7 +108,7 @@ func (f *follower) doubtMoves() {
 		}
 	}
 	for key := range missing {
-		mayBeMovedCard := moved[key] != nil && slices.ContainsFunc(missing[key], func(t *tracked) bool { return t.old.IsUnverified })
+		mayBeMovedCard := moved[key] != nil && slices.ContainsFunc(missing[key], (*tracked).hasUnverifiedDSN)
 		if assumed[key] != nil || mayBeMovedCard {
 			moved[key] = slices.Concat(moved[key], assumed[key], missing[key])
 		}

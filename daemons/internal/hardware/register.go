@@ -51,7 +51,8 @@ type Registration struct {
 	// IsAssumed means that the entry was taken from the function at Address, because an earlier release has stored the device
 	// for that function. It lasts while the function is unidentified or absent.
 	IsAssumed bool `json:"assumed,omitempty"`
-	// IsUnverified means that the card has shown no serial number since a boot or an absence, so DSN may be another card's.
+	// IsUnverified means that the card has shown no serial number since a boot or an absence, so DSN and DriveSerial may be
+	// another card's.
 	IsUnverified bool `json:"unverified,omitempty"`
 	// FirstCleanup is set from the replacement of the card until the function is cleaned, or confirmed by an operator.
 	FirstCleanup FirstCleanup `json:"first_cleanup,omitempty"`
@@ -171,4 +172,10 @@ func (s Status) ListUnidentified() (addresses []Address) {
 		}
 	}
 	return addresses
+}
+
+// IsUnverified reports whether the function at an address has [Registration.IsUnverified].
+func (r *Register) IsUnverified(a Address) bool {
+	f := r.find(a)
+	return f != nil && f.IsUnverified
 }

@@ -55,17 +55,20 @@ func (t *tracked) renewRegistration() *Registration {
 	showsNoSerial := cmp.Or(r.DriveSerial, r.DSN, r.Serial) == ""
 	isSameBoot := r.Epoch != "" && r.Epoch == t.old.Epoch
 	mayHaveLeft := t.old.IsUnverified || t.old.WasAbsent || !isSameBoot
-	r.IsUnverified = t.old.DSN != "" && showsNoSerial && mayHaveLeft
+	hadSerial := cmp.Or(t.old.DSN, t.old.DriveSerial) != ""
+	r.IsUnverified = hadSerial && showsNoSerial && mayHaveLeft
 	r.DriveSerial = cmp.Or(r.DriveSerial, t.old.DriveSerial)
 	r.DSN = cmp.Or(r.DSN, t.old.DSN)
 	r.Serial = cmp.Or(r.Serial, t.old.Serial)
 	return r
 }
 
+func (t *tracked) hasUnverifiedDSN() bool { return t.old.IsUnverified && t.old.DSN != "" }
+
 // mayHaveMovedUnseen reports whether a card turns up at another port after a time in which its serial number was
 // unreadable. Servers may have used the card at its former port meanwhile.
 func (t *tracked) mayHaveMovedUnseen() bool {
-	if !t.old.IsUnverified || t.found == nil || t.found.DSN == "" {
+	if !t.hasUnverifiedDSN() || t.found == nil || t.found.DSN == "" {
 		return false
 	}
 	isSamePath := t.old.Path != "" && t.old.Path == t.found.Path

@@ -19,6 +19,8 @@ type Rival struct {
 	Device   string // UUID
 	Provider string // set if the evidence is an allocation
 	Witness  string // the source of the evidence, for messages
+	// IsHiddenDrive means that the device is a drive whose serial number would settle the question.
+	IsHiddenDrive bool
 }
 
 // String describes the evidence.
@@ -79,6 +81,9 @@ func (t *tx) findDefinedRival(ctx context.Context, bound []arq.Request) (*Rival,
 	if !slices.ContainsFunc(host.Devices, isDefined) {
 		return nil, nil
 	}
+	if rival, err := t.findHiddenDriveRival(ctx, host, bound); rival != nil || err != nil {
+		return rival, err
+	}
 	for _, guest := range host.Hardware.Guests {
 		i := slices.IndexFunc(bound, func(q arq.Request) bool { return isCardAmong(q, guest.Functions) })
 		if i < 0 || guest.Instance == own.Instance {
@@ -92,6 +97,28 @@ func (t *tx) findDefinedRival(ctx context.Context, bound []arq.Request) (*Rival,
 		mayHaveSwapped := guest.IsUncertain && len(history) > 0
 		if !mayHaveSwapped {
 			return &Rival{Instance: guest.Instance, Device: bound[i].Device.UUID, Witness: "libvirt's definitions"}, nil
+		}
+	}
+	return nil, nil
+}
+
+// findHiddenDriveRival returns another guest that is defined with a drive of the ARQs, if the agent does not know that drive's
+// serial number. The recorded owner may then be that of another drive.
+func (t *tx) findHiddenDriveRival(ctx context.Context, host *Host, bound []arq.Request) (*Rival, error) {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return nil, err
+	}
+	register, err := t.readRegister(ctx, host.State.Host)
+	if err != nil {
+		return nil, err
+	}
+	for _, guest := range host.Hardware.Guests {
+		hidden := slices.DeleteFunc(slices.Clone(guest.Functions), func(a hardware.Address) bool { return !register.IsUnverified(a) })
+		for _, q := range bound {
+			isOthersDrive := q.Device.Type == arq.DeviceTypeNVMe && !strings.EqualFold(q.InstanceUUID, guest.Instance)
+			if isOthersDrive && holdsOneOf(q, hidden) {
+				return &Rival{Instance: guest.Instance, Device: q.Device.UUID, Witness: "libvirt's definitions", IsHiddenDrive: true}, nil
+			}
 		}
 	}
 	return nil, nil
@@ -125,7 +152,11 @@ func (t *tx) readGuestWithoutARQ(ctx context.Context, q arq.Request) (_ *Host, o
 
 // isCardAmong reports whether an ARQ holds one of the functions. It is false for a drive, whose recorded owner is better evidence.
 func isCardAmong(q arq.Request, functions []hardware.Address) bool {
-	if q.Handle == nil || q.Device.Type == arq.DeviceTypeNVMe {
+	return q.Device.Type != arq.DeviceTypeNVMe && holdsOneOf(q, functions)
+}
+
+func holdsOneOf(q arq.Request, functions []hardware.Address) bool {
+	if q.Handle == nil {
 		return false
 	}
 	use, isFunction := arq.UseOf(q.Handle.Type, q.Handle.Info.String(), "")

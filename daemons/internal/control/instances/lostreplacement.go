@@ -53,6 +53,10 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 }
 
 func (r *restoration) explainRival(rival *store.Rival) error {
+	if rival.IsHiddenDrive {
+		return refuse("%s, unless the drives have changed places; stop both servers, bind their drives to the nvme driver, "+
+			"and wait for the host's next report", rival)
+	}
 	advice := "restore or hard-reboot that instance first"
 	if rival.Provider != "" {
 		advice = "the allocation is outdated, so run " + formatUnsetCommand(rival.Provider, rival.Instance)

@@ -209,3 +209,42 @@ func TestRestoreDoesNotUndoAMoveOfDrivesThatGuestsHide(t *testing.T) {
 		})
 	}
 }
+
+func TestDefinitionsShowALostSwapOfDrivesThatTheAgentCannotIdentify(t *testing.T) {
+	t.Parallel()
+	for name, hideSerials := range map[string]func(w *world, startGuests func()){
+		"the guests start before the agent": func(w *world, startGuests func()) { w.rebootWith(nil, startGuests) },
+		"the state directory is lost": func(w *world, startGuests func()) {
+			startGuests()
+			w.reinstall()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoppedServers(t, func(w *world, first, second *testcloud.Server) {
+				restore := w.backupAll()
+				w.rebootWith(map[string]string{slotOne: slotTwo, slotTwo: slotOne}, func() {})
+				first.DefineGuest(w.Host)
+				second.DefineGuest(w.Host)
+				hideSerials(w, func() {
+					w.Must(w.Drives.Assign(slotTwo, first.ID))
+					w.Must(w.Drives.Assign(slotOne, second.ID))
+				})
+				w.settle(2 * time.Minute)
+				w.wantOwnDrive(first, slotTwo)
+				w.restoreAndRestart(restore)
+
+				w.wantNoStart(first)
+				w.wantNoStart(second)
+				if out := w.Manage("arq", "restore", first.ID); !strings.Contains(out.Stderr, "bind their drives to the nvme driver") {
+					w.Errorf("arq restore: %+v", out)
+				}
+				w.Drives.Leave(slotOne)
+				w.Drives.Leave(slotTwo)
+				w.settle(2 * time.Minute)
+				w.wantOwnDrive(first, slotTwo)
+				w.wantOwnDrive(second, slotOne)
+				w.wantErasedAfterDelete(first, slotTwo)
+			})
+		})
+	}
+}
