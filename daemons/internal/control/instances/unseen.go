@@ -50,6 +50,9 @@ func (r *restoration) isUnseenUser(ctx context.Context, instance string, p *reco
 	if err != nil || other.Presence != arq.ServerExists {
 		return false, err
 	}
+	if len(r.Spares) > 0 && !isRunning(other.Server) { // it may need a spare too, and the two would wait for each other
+		return false, nil
+	}
 	rec, err := r.readRecord(ctx, other.Server, r.tree)
 	if err != nil || len(rec.units) > 0 { // Placement shows its devices
 		return false, err

@@ -59,12 +59,16 @@ func TestVGPUIsNoSpareWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 		restore := b.backUpWithPlacement()
 		s := b.bootStopped(b.host.Provider(secondMdevParent))
 		newer := b.bootStopped(card)
+		b.setRunning(newer)
 		mdev := newer.ARQs()[0].Handle.UUID
 		restore()
 		b.Pass(3 * time.Minute)
 		b.host.StopAgent()
 
 		b.wantRestoreError("server "+newer.ID+" may have a unit of", s, "--spare", mdev)
+		b.setStatus(newer, "SHUTOFF", "")
+		b.mustManage("device", "enable", card.Device().UUID) // the refusal has disabled it
+		b.mustManage("arq", "restore", s.ID, "--spare", mdev, "--dry-run")
 		b.host.StartAgent()
 		b.mustManage("arq", "restore", newer.ID)
 		b.mustManage("arq", "restore", s.ID)
