@@ -19,12 +19,17 @@ type Rival struct {
 	Device   string // UUID
 	Provider string // set if the evidence is an allocation
 	Witness  string // the source of the evidence, for messages
-	// IsHiddenDrive means that the device is a drive whose serial number would settle the question.
+	// IsHiddenDrive marks a result of [Store.ListDisputedDrives]. Instance is then the guest that is defined with Device, and can be
+	// the ARQ's own.
 	IsHiddenDrive bool
 }
 
 // String describes the evidence.
 func (r *Rival) String() string {
+	if r.IsHiddenDrive {
+		return fmt.Sprintf("drives may have changed places: instance %s is defined with drive %s, which is not bound to it and shows no serial number",
+			r.Instance, r.Device)
+	}
 	return fmt.Sprintf("according to %s, its device %s has since gone to instance %s", r.Witness, r.Device, r.Instance)
 }
 
@@ -70,23 +75,35 @@ func (t *tx) findLaterOwner(ctx context.Context, q arq.Request) (*Rival, error) 
 	return &Rival{Instance: saved.Tenancies[0].Instance, Device: q.Device.UUID, Witness: "the agent's record"}, nil
 }
 
-// findDefinedRival returns a guest that is defined with a card of the ARQs. One definition can be stale, so the holder's own
-// must also name a device for which it has no ARQ.
+// findDefinedRival returns a rival that the libvirt definitions show.
 func (t *tx) findDefinedRival(ctx context.Context, bound []arq.Request) (*Rival, error) {
-	host, own, err := t.readGuestWithoutARQ(ctx, bound[0])
+	host, err := t.readHostWithGuests(ctx, bound)
 	if host == nil {
 		return nil, err
 	}
-	isDefined := func(d reconcile.Device) bool { return slices.Contains(host.Hardware.ListGuestsOf(&d), own.Instance) }
+	disputed, err := t.listDisputedDrives(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range bound {
+		if rival := disputed[q.Device.UUID]; rival != nil {
+			return rival, nil
+		}
+	}
+	return t.findCardRival(ctx, host, bound)
+}
+
+// findCardRival returns a guest that is defined with a card of the ARQs. One definition can be stale, so the holder's own
+// must also name a device for which it has no ARQ.
+func (t *tx) findCardRival(ctx context.Context, host *Host, bound []arq.Request) (*Rival, error) {
+	own := strings.ToLower(bound[0].InstanceUUID)
+	isDefined := func(d reconcile.Device) bool { return slices.Contains(host.Hardware.ListGuestsOf(&d), own) }
 	if !slices.ContainsFunc(host.Devices, isDefined) {
 		return nil, nil
 	}
-	if rival, err := t.findHiddenDriveRival(ctx, host, bound); rival != nil || err != nil {
-		return rival, err
-	}
 	for _, guest := range host.Hardware.Guests {
 		i := slices.IndexFunc(bound, func(q arq.Request) bool { return isCardAmong(q, guest.Functions) })
-		if i < 0 || guest.Instance == own.Instance {
+		if i < 0 || guest.Instance == own {
 			continue
 		}
 		history, err := t.readBindHistory(ctx, guest.Instance)
@@ -102,61 +119,38 @@ func (t *tx) findDefinedRival(ctx context.Context, bound []arq.Request) (*Rival,
 	return nil, nil
 }
 
-// findHiddenDriveRival returns another guest that is defined with a drive of the ARQs, if the agent does not know that drive's
-// serial number. The recorded owner may then be that of another drive.
-func (t *tx) findHiddenDriveRival(ctx context.Context, host *Host, bound []arq.Request) (*Rival, error) {
-	if present, err := t.hasVersion(ctx, registerVersion); !present {
-		return nil, err
-	}
-	register, err := t.readRegister(ctx, host.State.Host)
-	if err != nil {
-		return nil, err
-	}
-	for _, guest := range host.Hardware.Guests {
-		hidden := slices.DeleteFunc(slices.Clone(guest.Functions), func(a hardware.Address) bool { return !register.IsUnverified(a) })
-		for _, q := range bound {
-			isOthersDrive := q.Device.Type == arq.DeviceTypeNVMe && !strings.EqualFold(q.InstanceUUID, guest.Instance)
-			if isOthersDrive && holdsOneOf(q, hidden) {
-				return &Rival{Instance: guest.Instance, Device: q.Device.UUID, Witness: "libvirt's definitions", IsHiddenDrive: true}, nil
-			}
-		}
-	}
-	return nil, nil
-}
-
-// readGuestWithoutARQ returns the host and the guest of an ARQ. The host is nil unless both this guest and another are defined
-// with functions for which they have no ARQ.
-func (t *tx) readGuestWithoutARQ(ctx context.Context, q arq.Request) (_ *Host, own hardware.Guest, err error) {
+// readHostWithGuests returns the host of an instance's ARQs, or nil if its guests without ARQs cannot be evidence against them.
+// For cards, that takes the instance's own guest and another.
+func (t *tx) readHostWithGuests(ctx context.Context, bound []arq.Request) (*Host, error) {
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
-		return nil, own, err
+		return nil, err
 	}
+	q := bound[0]
 	if q.Handle == nil {
-		return nil, own, nil
+		return nil, nil
 	}
 	rows, err := t.readHandleStatuses(ctx, []int64{q.Handle.ID}, q.Hostname)
 	if err != nil || len(rows) == 0 {
-		return nil, own, err
+		return nil, err
 	}
-	row := rows[0]
-	guests := decodeStatus(row.Status).Guests
-	i := slices.IndexFunc(guests, func(g hardware.Guest) bool { return strings.EqualFold(g.Instance, q.InstanceUUID) })
-	if i < 0 || len(guests) == 1 {
-		return nil, own, nil
+	guests := decodeStatus(rows[0].Status).Guests
+	hasOwnGuest := slices.ContainsFunc(guests, func(g hardware.Guest) bool { return strings.EqualFold(g.Instance, q.InstanceUUID) })
+	hasDrive := slices.ContainsFunc(bound, func(q arq.Request) bool { return q.Device.Type == arq.DeviceTypeNVMe })
+	mayDisputeCard := hasOwnGuest && len(guests) > 1
+	mayDisputeDrive := hasDrive && len(guests) > 0
+	if !mayDisputeCard && !mayDisputeDrive {
+		return nil, nil
 	}
-	f, err := t.readFleet(ctx, FleetQuery{Host: row.Host})
+	f, err := t.readFleet(ctx, FleetQuery{Host: rows[0].Host})
 	if err != nil {
-		return nil, own, err
+		return nil, err
 	}
-	return f.OnlyHost(), guests[i], nil
+	return f.OnlyHost(), nil
 }
 
 // isCardAmong reports whether an ARQ holds one of the functions. It is false for a drive, whose recorded owner is better evidence.
 func isCardAmong(q arq.Request, functions []hardware.Address) bool {
-	return q.Device.Type != arq.DeviceTypeNVMe && holdsOneOf(q, functions)
-}
-
-func holdsOneOf(q arq.Request, functions []hardware.Address) bool {
-	if q.Handle == nil {
+	if q.Handle == nil || q.Device.Type == arq.DeviceTypeNVMe {
 		return false
 	}
 	use, isFunction := arq.UseOf(q.Handle.Type, q.Handle.Info.String(), "")

@@ -31,9 +31,10 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 		history = r.record.devices
 	}
 	r.readView(ctx)
+	isRivalAWitness := rival != nil && !rival.IsHiddenDrive // the operator is the other witness
 	isConfirmed := slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
 		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
-		isNamedInstead := rival != nil && hasNamedDeployable(&d, slices.Concat(r.Devices, r.Spares)) // the rival is the second witness
+		isNamedInstead := isRivalAWitness && hasNamedDeployable(&d, slices.Concat(r.Devices, r.Spares))
 		hasGainedUnits := slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
 			return r.record.hasProvider(p.Provider()) && r.record.hasUnrecordedUnits(p.Provider())
 		})
@@ -54,8 +55,7 @@ func (r *restoration) hasLostReplacement(ctx context.Context) (bool, error) {
 
 func (r *restoration) explainRival(rival *store.Rival) error {
 	if rival.IsHiddenDrive {
-		return refuse("%s, unless the drives have changed places; stop both servers, bind their drives to the nvme driver, "+
-			"and wait for the host's next report", rival)
+		return refuse("%s; %s", rival, store.HiddenDriveAdvice)
 	}
 	advice := "restore or hard-reboot that instance first"
 	if rival.Provider != "" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // hostCheck collects the differences in one reading of a host. It does no I/O.
@@ -125,12 +126,18 @@ func (c *hostCheck) adviseOnSharing(arqs []string) string {
 
 // checkAddresses names the servers that cannot start, because the address of one of their ARQs cannot be trusted.
 func (c *hostCheck) checkAddresses(p *providerView) {
+	rival := c.disputedDrives[p.capacity.Device.UUID]
 	for _, h := range p.Handles {
 		m := c.hardware.FindWrongDevice(h.Info)
 		for _, id := range h.ARQs {
-			if b, isBound := c.arqs[id]; isBound && m != nil {
+			switch b, isBound := c.arqs[id]; {
+			case !isBound:
+			case m != nil:
 				c.add(ARQWrongDevice, b.Instance, fmt.Sprintf("server %s cannot start with %s: %s", b.Instance, p.Name, m.Detail),
 					"Follow the advice for the problem address_changed.", command("cyborg-manage host show", c.host))
+			case rival != nil:
+				c.add(ARQWrongDevice, b.Instance, fmt.Sprintf("server %s cannot start with %s: %s", b.Instance, p.Name, rival),
+					"To identify the drives, "+store.HiddenDriveAdvice+".")
 			}
 		}
 	}

@@ -45,7 +45,7 @@ const (
 	// ARQWrongHost means that a server's ARQ is bound on another host. Remedy: run `arq restore`.
 	ARQWrongHost Class = "arq_wrong_host"
 	// ARQWrongDevice means that another device may be at the address of a server's ARQ, so the API refuses its start.
-	// Remedy: follow the advice of `host show`.
+	// Remedy: follow the advice of the finding.
 	ARQWrongDevice Class = "arq_wrong_device"
 	// ARQWrongProject means that an ARQ and its server are in different projects.
 	// Remedy: wait until the conductor's sweeps correct it.

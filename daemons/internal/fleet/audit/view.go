@@ -31,6 +31,8 @@ type hostView struct {
 	// mayBeCyborgs holds the servers for which such a device can back a Neutron port, or is bound to another instance, as in
 	// a restored database.
 	mayBeCyborgs map[string]bool
+	// disputedDrives is the result of [store.Store.ListDisputedDrives].
+	disputedDrives map[string]*store.Rival
 }
 
 // providerView is a deployable with its resource provider.
@@ -72,6 +74,9 @@ func (a *auditor) readHost(ctx context.Context, rows *fleetRows, host string) (*
 	h.OrphanedBefore = time.Now().Add(-a.OrphanAge)
 	v := &hostView{fleetRows: rows, host: cmp.Or(h.State.Host, host), servers: map[string]server{}, mayBeCyborgs: map[string]bool{}}
 	v.hardware = h.Hardware.Status
+	if v.disputedDrives, err = a.Store.ListDisputedDrives(ctx, h); err != nil {
+		return nil, err
+	}
 	for _, c := range reconcile.Assess(&h.HostFacts) {
 		v.providers = append(v.providers, newProviderView(c, rows))
 	}

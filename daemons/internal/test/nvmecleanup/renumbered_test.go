@@ -223,8 +223,7 @@ func TestDefinitionsShowALostSwapOfDrivesThatTheAgentCannotIdentify(t *testing.T
 			withStoppedServers(t, func(w *world, first, second *testcloud.Server) {
 				restore := w.backupAll()
 				w.rebootWith(map[string]string{slotOne: slotTwo, slotTwo: slotOne}, func() {})
-				first.DefineGuest(w.Host)
-				second.DefineGuest(w.Host)
+				first.DefineGuest(w.Host) // one definition must suffice
 				hideSerials(w, func() {
 					w.Must(w.Drives.Assign(slotTwo, first.ID))
 					w.Must(w.Drives.Assign(slotOne, second.ID))
@@ -237,6 +236,9 @@ func TestDefinitionsShowALostSwapOfDrivesThatTheAgentCannotIdentify(t *testing.T
 				w.wantNoStart(second)
 				if out := w.Manage("arq", "restore", first.ID); !strings.Contains(out.Stderr, "bind their drives to the nvme driver") {
 					w.Errorf("arq restore: %+v", out)
+				}
+				if out := w.Manage("audit"); strings.Count(out.Stdout, "drives may have changed places") != 2 {
+					w.Errorf("audit: %+v", out)
 				}
 				w.Drives.Leave(slotOne)
 				w.Drives.Leave(slotTwo)
