@@ -17,7 +17,7 @@ func (m *model) defineForeignGuest() {
 	if !m.isAgentUp {
 		return
 	}
-	m.host.StartAgent() // reports at once
+	m.startAgentAndAwaitReport()
 	for _, address := range append(relativesOf(g.address), g.address) {
 		intruder, p := m.NewServer(), m.provider(address)
 		if p.Units().Class != "" && intruder.Bind(p) == nil {
