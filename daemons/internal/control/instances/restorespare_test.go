@@ -142,11 +142,10 @@ func TestServerGetsNoDeviceThatABackupHasForAnotherDrive(t *testing.T) {
 		b.Must(b.host.Drives.Assign(failedBay, s.ID))
 		b.Must(b.host.Drives.Write(failedBay, mirroredData(), 8192))
 		restore()
+		b.wantRestoreError("bind the drive to the nvme driver", s) // no report has shown the serial number yet
 		b.Pass(3 * time.Minute)
-		b.wantRestoreError("bind the drive to the nvme driver", s)
-		b.host.Drives.Leave(failedBay)
-		b.Pass(2 * time.Minute)
 		b.wantRestoreError("makes way for its drive", s)
+		b.host.Drives.Leave(failedBay)
 		b.Pass(2 * time.Minute)
 		b.mustManage("arq", "restore", s.ID, "--device", failedBay)
 		b.wantRestart(s, failedBay)
