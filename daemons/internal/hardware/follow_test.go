@@ -2,6 +2,7 @@ package hardware_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -61,5 +62,29 @@ func TestVirtualFunctionCannotBeIdentifiedUnderAnotherParent(t *testing.T) {
 	err := host.register.Confirm(map[hardware.Address]*hardware.Address{address: &address}, host.record.Status)
 	if !errors.Is(err, hardware.ErrNotIdentifiable) {
 		t.Errorf("Confirm = %v, want a refusal, because the next census would ignore the answer", err)
+	}
+}
+
+func TestDriveThatWasMistakenForAnotherMayBeAnyHiddenOne(t *testing.T) {
+	t.Parallel()
+	takeCensus := func(boot string, serials ...string) hardware.Census {
+		census := hardware.Census{BootID: boot}
+		for i, serial := range serials {
+			identity := pci.Identity{IDs: "144d:a80a", IsDrive: true, DriveSerial: serial, Epoch: boot}
+			census.Functions = append(census.Functions, hardware.Entry{Address: hardware.Address{Bus: uint8(i + 1)}, Identity: identity})
+		}
+		return census
+	}
+	drive := reconcile.Device{Type: arq.DeviceTypeNVMe, Vendor: "144d", VendorBoardInfo: new(`{"serial":"S1"}`), StdBoardInfo: new(`{"product_id":"a80a"}`)}
+	drive.Status = reconcile.StatusMaintaining
+	drive.ControlPath.Info = pci.CPIDInfo(pci.Address{Bus: 1})
+	stored := []reconcile.Device{drive}
+	known := hardware.Register{}.Follow(takeCensus("1", "S1"), stored, hardware.Record{}).Register
+	mistaken := known.Follow(takeCensus("2", "", ""), stored, hardware.Record{}).Register // takes the first function for S1
+
+	got := mistaken.Follow(takeCensus("2", "S2", ""), stored, hardware.Record{}).Mismatches
+	namesHiddenDrive := func(m hardware.Mismatch) bool { return slices.Contains(m.Candidates, hardware.Address{Bus: 2}) }
+	if !slices.ContainsFunc(got, namesHiddenDrive) {
+		t.Errorf("mismatches: %+v, want the hidden drive as a candidate", got)
 	}
 }

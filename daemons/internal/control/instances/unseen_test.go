@@ -7,7 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
-// In these tests, the database and Placement were restored, and the agent is silent.
+// In these tests, servers have lost their ARQs and allocations, and the agent is silent. A restore that binds a vGPU then ends with
+// the error "the ARQs are restored", because only the agent can create the mediated device.
 
 func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 	runBay(t, describeTwoMdevParents(), func(b bay) {
@@ -72,5 +73,17 @@ func TestVGPUIsNoSpareWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 		b.host.StartAgent()
 		b.mustManage("arq", "restore", newer.ID)
 		b.mustManage("arq", "restore", s.ID)
+	})
+}
+
+func TestVGPUIsBoundAgainOnceNovaListsAllServers(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, others := b.loseARQOnFullCard()
+		b.host.StopAgent()
+
+		b.Nova.Update(others[0].ID, func(n *testcloud.NovaServer) { n.HidesHost = true }) // as in a cell that is down
+		b.wantRestoreError("try again when all cells answer", s)
+		b.Nova.Update(others[0].ID, func(n *testcloud.NovaServer) { n.HidesHost = false })
+		b.wantRestoreError("the ARQs are restored", s)
 	})
 }

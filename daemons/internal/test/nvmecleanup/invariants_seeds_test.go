@@ -35,12 +35,30 @@ func TestRareRepairs(t *testing.T) {
 		"one drive of a mirror is replaced while the other is unidentified":   262,
 	} {
 		t.Run(name, func(t *testing.T) {
+			inSeededWorld(t, seed, runWithRepairs)
+		})
+	}
+}
+
+// These runs need further repairs if the census lacks the serial numbers of the drives that guests have.
+func TestRareRepairsWithoutRecalledSerials(t *testing.T) {
+	t.Parallel()
+	for name, seed := range map[string]uint64{
+		"the backup revives an owner whose data was erased": 540,
+		"a restore undoes a renumbering":                    341,
+	} {
+		t.Run(name, func(t *testing.T) {
 			inSeededWorld(t, seed, func(w *world) {
-				p := newSimulation(w)
-				p.hasRestarts = true
-				p.hasRepairs = true
-				p.run()
+				w.forgetsSerials = true
+				runWithRepairs(w)
 			})
 		})
 	}
+}
+
+func runWithRepairs(w *world) {
+	p := newSimulation(w)
+	p.hasRestarts = true
+	p.hasRepairs = true
+	p.run()
 }

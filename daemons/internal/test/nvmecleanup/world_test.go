@@ -48,6 +48,8 @@ type world struct {
 	beforeList          func()      // runs after the agent has read the inventory and before it checks the drives
 	afterReport         func()      // runs after each successful report
 	beforeWithdraw      func()      // runs before the agent asks the conductor to withdraw a drive
+
+	forgetsSerials bool // selects forgetfulDriver
 }
 
 // inWorld runs a parallel test in a new world.
@@ -120,6 +122,11 @@ type observedDriver struct{ *nvmedriver.Driver }
 
 func (observedDriver) Name() string { return observedName }
 
+// forgetfulDriver recalls no serial numbers, like a wrapper that lacks the method.
+type forgetfulDriver struct{ observedDriver }
+
+func (forgetfulDriver) FindSerial(string) string { return "" }
+
 // loadDriver loads the built-in NVMe driver, with crash points and the configured failures.
 func (w *world) loadDriver(o drivers.Options, host drivers.Host) (agent.Driver, error) {
 	o.Enabled, host.Drives, host.Records = []string{nvmedriver.Name}, mortal{w.Drives, w.life}, w.wrapRecords(host.Records)
@@ -129,5 +136,8 @@ func (w *world) loadDriver(o drivers.Options, host drivers.Host) (agent.Driver, 
 		return nil, err
 	}
 	w.driver = loaded[0].(*nvmedriver.Driver)
+	if w.forgetsSerials {
+		return forgetfulDriver{observedDriver{w.driver}}, nil
+	}
 	return observedDriver{w.driver}, nil
 }
