@@ -95,8 +95,8 @@ func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 		if s.Parent == nil {
 			e.Epoch = cmp.Or(e.Epoch, census.BootID)
 		}
-		isHiddenDrive := s.IsDrive && s.Parent == nil && s.DriveSerial == ""
-		if isHiddenDrive {
+		lacksDriveSerial := s.IsDrive && s.Parent == nil && s.DriveSerial == ""
+		if lacksDriveSerial {
 			e.DriveSerial = a.recallSerial(s.Address)
 		}
 		census.Functions = append(census.Functions, e)
@@ -110,8 +110,8 @@ type serialFinder interface {
 	FindSerial(address string) string
 }
 
-// recallSerial returns the serial number of a hidden drive, or "". The conductor remembers it too, but a restored database may
-// have that of the address's former drive.
+// recallSerial returns the serial number that a driver remembers for an address, or "". The conductor remembers one too, but a
+// restored database may have that of the address's former drive.
 func (a *Agent) recallSerial(address pci.Address) (serial string) {
 	for _, d := range a.cfg.Drivers {
 		if finder, ok := d.(serialFinder); ok && serial == "" {

@@ -72,8 +72,8 @@ func (r *restoration) adviseCopy(d UnlistedDrive) string {
 		r.server.ID + " --spare ADDRESS, and copy the drive to that spare"
 }
 
-// hasOtherSerial reports whether the agent has another drive at a device's address. Unlike a census, the agent recognizes a drive
-// that a guest uses.
+// hasOtherSerial reports whether the agent has another drive at a device's address. The stored census may not show that
+// yet, and that of an older agent lacks the serial number of a drive that a guest uses.
 func (r *restoration) hasOtherSerial(ctx context.Context, device string) (bool, error) {
 	d, _, err := r.Store.Device(ctx, device)
 	stored := store.SerialOf(d.VendorBoardInfo)

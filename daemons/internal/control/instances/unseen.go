@@ -45,6 +45,7 @@ func (r *restoration) listUnseenUsers(ctx context.Context, p *reconcile.Deployab
 	return users, nil
 }
 
+// isUnseenUser applies the rule of [restoration.listUnseenUsers], including its refusal, to one server.
 func (r *restoration) isUnseenUser(ctx context.Context, instance string, p *reconcile.Deployable) (bool, error) {
 	other, err := r.Cloud.LookUp(ctx, instance)
 	if err != nil || other.Presence != arq.ServerExists {
@@ -54,8 +55,11 @@ func (r *restoration) isUnseenUser(ctx context.Context, instance string, p *reco
 		return false, nil
 	}
 	rec, err := r.readRecord(ctx, other.Server, r.tree)
-	if err != nil || len(rec.units) > 0 { // Placement shows its devices
+	if err != nil {
 		return false, err
+	}
+	if len(rec.units) > 0 { // Placement shows its devices
+		return false, nil
 	}
 	if rec.needsRebuild() {
 		return false, r.checkUnrecordedServer(ctx, instance, other.Server.Flavor.Profile(), p)
@@ -75,7 +79,8 @@ func (r *restoration) checkUnrecordedServer(ctx context.Context, instance, profi
 		return err
 	}
 	profile, hasProfile := findProfile(profiles, profileName)
-	if !(clues{profile: profile}).mayUse(p, hasProfile) {
+	evidence := clues{profile: profile}
+	if !evidence.mayUse(p, hasProfile) {
 		return nil
 	}
 	return refuse("server %s may have a unit of %s without an ARQ or an allocation, and the host shows no libvirt definition of it; "+

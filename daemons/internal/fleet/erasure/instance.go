@@ -217,10 +217,13 @@ func (ar Archive) findBoundSerial(ctx context.Context, b driveBind, named []Reco
 	}
 	// The lack of an event proves nothing if the history is younger than the bind, or if a purge may have deleted the event.
 	hasHistory, err := ar.Store.HasHistorySince(ctx, b.at)
+	if err != nil {
+		return "", err
+	}
 	if hasHistory && b.isRetained {
 		return afterBind, nil
 	}
-	return cmp.Or(beforeBind, afterBind), err
+	return cmp.Or(beforeBind, afterBind), nil
 }
 
 // findNamedSerial returns the serial number in the instance's newest record of a bind's device since the bind, or "".
