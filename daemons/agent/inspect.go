@@ -35,14 +35,14 @@ type inspectionState struct {
 }
 
 // takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
-func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) (*hardware.Inspection, error) {
+func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, found *discovery) (*hardware.Inspection, error) {
 	guests := a.guests.Read()
-	notices := a.updateProtections(scan, devices, guests.Problem)
+	notices := a.updateProtections(scan, found, guests.Problem)
 	isWanted := a.isHostReal.Load() || a.cfg.Inspector != nil
 	if !isWanted || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil, nil
 	}
-	reported, err := toReconcileDevices(devices)
+	reported, err := toReconcileDevices(found.devices)
 	if err != nil {
 		return nil, err
 	}

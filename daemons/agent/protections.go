@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -63,6 +64,41 @@ func (a *Agent) checkHost(scan busScan, guestsErr error) protection.Facts {
 	return facts
 }
 
+// checkDrivers returns an error that names the optional methods which the census needs and the drivers lack.
+func checkDrivers(drivers []Driver, found *discovery) error {
+	var causes []string
+	for _, d := range drivers {
+		for _, method := range listMissingMethods(d, found.byDriver[d.Name()]) {
+			causes = append(causes, d.Name()+" has no method "+method)
+		}
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(causes, ", "))
+}
+
+// listMissingMethods recognizes a wrapper of the NVMe driver by its devices. The devices of the PCI driver look like those of
+// a driver without rules, so only the name shows a wrapper of it.
+func listMissingMethods(d Driver, devices []*cyborg.DriverDevice) (methods []string) {
+	const pciDriverName = "pci_driver" // package pcidriver imports this one
+	reportsDrives := slices.ContainsFunc(devices, func(device *cyborg.DriverDevice) bool { return device.Type.Value() == cyborg.NVME })
+	_, findsSerials := d.(serialFinder)
+	_, listsAddresses := d.(addressLister)
+	_, listsSelection := d.(selectionLister)
+	showsRules := listsAddresses || listsSelection
+	if reportsDrives && !findsSerials {
+		methods = append(methods, "FindSerial")
+	}
+	if reportsDrives && !showsRules {
+		methods = append(methods, "Addresses")
+	}
+	if d.Name() == pciDriverName && !listsSelection {
+		methods = append(methods, "Select")
+	}
+	return methods
+}
+
 // announceProtections logs the notices of a real host once. It runs before the first call, which may fail.
 func (a *Agent) announceProtections(scan func() busScan) {
 	if a.protections.isHostChecked || !a.isHostReal.Load() || len(scan().present) == 0 {
@@ -74,17 +110,18 @@ func (a *Agent) announceProtections(scan func() busScan) {
 }
 
 // updateProtections returns the notices of a period that has sent its census, and logs the new ones.
-func (a *Agent) updateProtections(scan func() busScan, devices []*cyborg.DriverDevice, guestsErr error) []protection.Notice {
+func (a *Agent) updateProtections(scan func() busScan, found *discovery, guestsErr error) []protection.Notice {
 	facts := a.checkConfigured()
 	// Invented devices are no surprise with a fake conductor. Those of the fake driver have no PCI functions.
 	_, mayBeInService := a.cfg.Conductor.(FactConductor)
 	switch {
 	case a.isHostReal.Load() && len(scan().present) > 0:
 		facts = a.checkHost(scan(), guestsErr)
+		facts.Drivers = checkDrivers(a.cfg.Drivers, found)
 		if a.census.digest == "" {
 			facts.Census = cmp.Or(facts.Census, errNoCensus)
 		}
-	case mayBeInService && len(listUses(devices)) > 0:
+	case mayBeInService && len(listUses(found.devices)) > 0:
 		facts.Bus = cmp.Or(facts.Bus, scan().err, errNotOnBus)
 	}
 	notices := protection.List(facts)

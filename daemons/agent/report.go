@@ -99,7 +99,7 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 	if err := a.applyCleanup(ctx, store, &found, watch); err != nil {
 		return err
 	}
-	inspection, err := a.takeInspection(scan, store.last, found.devices)
+	inspection, err := a.takeInspection(scan, store.last, &found)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ type Facts struct {
 	Machine  error
 	BootID   error
 	StateDir error
+	Drivers  error
 }
 
 // CheckHost sets Machine and BootID from a sysfs tree and the /proc beside it.
@@ -47,6 +48,7 @@ func List(f Facts) (notices []Notice) {
 	add(MovesUnfollowed, f.Census)
 	add(GuestsUnseen, f.Guests)
 	add(SerialsUnseen, f.Serials)
+	add(DriverIncomplete, f.Drivers)
 	add(MachineUnseen, f.Machine)
 	add(BootsUnseen, f.BootID)
 	add(CleanupsUnrecorded, f.StateDir)

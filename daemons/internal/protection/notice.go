@@ -19,6 +19,8 @@ const (
 	GuestsUnseen Code = "guests_unseen"
 	// SerialsUnseen means that the agent lacks the privilege to read PCIe serial numbers.
 	SerialsUnseen Code = "serials_unseen"
+	// DriverIncomplete means that a custom driver replaces or wraps the PCI or NVMe driver, and lacks one of its optional methods.
+	DriverIncomplete Code = "driver_incomplete"
 	// MachineUnseen means that the agent cannot read or send the machine's DMI UUID.
 	MachineUnseen Code = "machine_unseen"
 	// BootsUnseen means that the agent cannot read the kernel's boot ID.
@@ -74,6 +76,10 @@ func (c Code) describe() (consequence, remedy string) {
 	case SerialsUnseen:
 		return "cards of one model that are swapped or replaced go unnoticed, so a server can get another's card",
 			"give the agent CAP_SYS_ADMIN, which PCIe serial numbers need"
+	case DriverIncomplete:
+		return "after a change of PCI addresses, a rule can select a device of the host unnoticed; without FindSerial, " +
+				"a database restore can also give a server another's drive",
+			"embed the *pcidriver.Driver or *nvmedriver.Driver in the custom driver, or implement the missing methods"
 	case MachineUnseen:
 		return "a second machine with this host name can pass for a reboot until both have reported",
 			"run the agent as root or with CAP_DAC_OVERRIDE; if the firmware has no DMI UUID, check that no other machine has this host name"

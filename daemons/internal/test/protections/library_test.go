@@ -82,20 +82,31 @@ func TestLibraryAgentFollowsCardsFromItsFirstReport(t *testing.T) {
 	}
 }
 
+// newDriveHost returns a host with a drive at the first address.
+func newDriveHost(c *testcloud.Cloud) *testcloud.Host {
+	return c.NewHost("cn1", testcloud.Hardware{
+		Devices: first + "  144d  a824  0108  nvme  0\n",
+		Drives:  map[string]nvmesim.Config{first: {Serial: "S1", SanitizeBlock: true}},
+		Files:   recorded.Tree{"bus/pci/devices/" + first + "/nvme/nvme0/serial": {Content: []byte("S1\n")}},
+	})
+}
+
+// newNVMeDriver returns a driver that selects all drives of a host.
+func newNVMeDriver(c *testcloud.Cloud, h *testcloud.Host, cfg *agent.Config, conductor *agent.Remote) *nvmedriver.Driver {
+	c.Helper()
+	driver, err := nvmedriver.New(nvmedriver.Config{
+		Host: h.Name, DeviceSpec: []pci.OptionValue{{Text: `{}`}}, Folder: filepath.Join(h.Dir, "nvme"), Scanner: h.Drives, Machine: h.Drives,
+		Cleanups: conductor.Cleanups(), Records: conductor.DriveRecords(), Owners: conductor.OwnerChecks(), FindGuest: cfg.Guests.FindGuest,
+	})
+	c.Must(err)
+	return driver
+}
+
 func TestLibraryAgentFollowsDrivesToUnusedAddresses(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
-		h := c.NewHost("cn1", testcloud.Hardware{
-			Devices: first + "  144d  a824  0108  nvme  0\n",
-			Drives:  map[string]nvmesim.Config{first: {Serial: "S1", SanitizeBlock: true}},
-			Files:   recorded.Tree{"bus/pci/devices/" + first + "/nvme/nvme0/serial": {Content: []byte("S1\n")}},
-		})
+		h := newDriveHost(c)
 		configure := func(cfg *agent.Config, conductor *agent.Remote) {
-			driver, err := nvmedriver.New(nvmedriver.Config{
-				Host: h.Name, DeviceSpec: []pci.OptionValue{{Text: `{}`}}, Folder: filepath.Join(h.Dir, "nvme"), Scanner: h.Drives, Machine: h.Drives,
-				Cleanups: conductor.Cleanups(), Records: conductor.DriveRecords(), Owners: conductor.OwnerChecks(), FindGuest: cfg.Guests.FindGuest,
-			})
-			c.Must(err)
-			cfg.Drivers = []agent.Driver{driver}
+			cfg.Drivers = []agent.Driver{newNVMeDriver(c, h, cfg, conductor)}
 		}
 		h.StartLibraryAgent(configure)
 		c.Pass(2 * time.Minute)
