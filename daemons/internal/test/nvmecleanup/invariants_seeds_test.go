@@ -1,6 +1,9 @@
 package nvmecleanup_test
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // TestRareRepairs repeats runs of TestInvariants whose events the first seeds lack.
 func TestRareRepairs(t *testing.T) {
@@ -56,9 +59,36 @@ func TestRareRepairsWithoutRecalledSerials(t *testing.T) {
 	}
 }
 
-func runWithRepairs(w *world) {
+// The run ends without the history of cards, so nothing shows whether a server had a dead drive or only its spare.
+func TestEraseIsCertifiedByAttemptAfterARefusalForAShortHistory(t *testing.T) {
+	inSeededWorld(t, 705, func(w *world) {
+		p := newRepairSimulation(w)
+		p.run()
+		certified := 0
+		for _, s := range p.servers {
+			hadDeadDrive := slices.ContainsFunc(p.disks[s.ID], (*disk).isDead)
+			isRefused := w.Manage("nvme", "certificate", "--instance", s.ID).Code == 1
+			if !hadDeadDrive || !isRefused {
+				continue
+			}
+			var records []struct{ Attempt, Serial string }
+			w.ManageJSON(&records, "nvme", "records", "--instance", s.ID)
+			for _, r := range records {
+				w.wantCertificate(r.Attempt, 0, "Certificate of", r.Serial, s.ID)
+				certified++
+			}
+		}
+		if certified == 0 {
+			w.Error("no refused server has an erase record; choose another seed")
+		}
+	})
+}
+
+func runWithRepairs(w *world) { newRepairSimulation(w).run() }
+
+func newRepairSimulation(w *world) *simulation {
 	p := newSimulation(w)
 	p.hasRestarts = true
 	p.hasRepairs = true
-	p.run()
+	return p
 }
