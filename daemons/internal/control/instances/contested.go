@@ -59,7 +59,7 @@ func (r *restoration) checkContender(ctx context.Context, contender, mdev string
 			"and give a free attach handle of the card if the other server has this one", mdev, contender)
 	}
 	isDefined := slices.ContainsFunc(r.view.Guests[strings.ToLower(r.server.ID)], isMdev)
-	if isDefined && !isRunning(other.Server) {
+	if isDefined && !mayBeRunning(other.Server) {
 		return nil
 	}
 	return r.checkRivalHasLeft(ctx, contender, mdev)

@@ -35,6 +35,11 @@ func isRunning(server nova.Server) bool {
 	return server.PowerState.IsOn() && !isStopped(server)
 }
 
+// mayBeRunning also covers a server in ERROR that is powered on. Its guest may be running, or its power state may be stale.
+func mayBeRunning(server nova.Server) bool {
+	return server.PowerState.IsOn() && server.Status != "SHUTOFF"
+}
+
 // readStoppedServer returns a server that Nova confirms to be stopped or in ERROR, without a task.
 func (r Restorer) readStoppedServer(ctx context.Context, instance string) (nova.Server, error) {
 	server, _, err := r.readIdleServer(ctx, instance)

@@ -102,10 +102,11 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
 			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
 	}
-	// The server keeps its recorded handle against a stopped neighbor in two cases. The neighbor has a record, and so starts on
-	// its own ARQs or gets another handle. Or the server is powered on, and so may be using the handle even in ERROR.
+	// The server keeps its recorded handle against a stopped neighbor in two cases. The neighbor is powered off and has a record,
+	// and so starts on its own ARQs or gets another handle. Or the server is powered on, and so may be using the handle even in ERROR.
 	isKnownToBeStopped := other.Presence == arq.ServerExists && !isRunning(other.Server)
-	canYield := isKnownToBeStopped && (len(recorded) > 0 || r.server.PowerState.IsOn())
+	canMove := len(recorded) > 0 && !mayBeRunning(other.Server)
+	canYield := isKnownToBeStopped && (canMove || r.server.PowerState.IsOn())
 	for _, h := range p.Handles {
 		if h.Held() || !slices.ContainsFunc(names, namesHandle(h)) {
 			continue

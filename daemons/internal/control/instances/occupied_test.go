@@ -193,6 +193,24 @@ func TestNeighborWithoutAClaimDoesNotBlockARestore(t *testing.T) {
 	}
 }
 
+func TestNeighborInErrorKeepsItsVGPUWhileItIsPoweredOn(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, _ := b.loseARQOnFullCard()
+		neighbor := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+		b.setRunning(neighbor)
+		b.setStatus(neighbor, "ERROR", "")
+		b.Must(neighbor.DeleteARQs())
+		b.Must(neighbor.Allocate())
+		b.Pass(3 * time.Minute)
+
+		b.wantRestoreError(neighbor.ID, s)
+		b.setStatus(neighbor, "SHUTOFF", "")
+		b.mustManage("arq", "restore", s.ID)
+		neighbor.Delete()
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
 func TestDefinitionOfAnUnknownGuestOccupiesAVGPU(t *testing.T) {
 	runBay(t, describeTwoMdevParents(), func(b bay) {
 		s, _ := b.loseARQOnFullCard()
@@ -237,11 +255,15 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		b.setRunning(owner)
 		third := b.bootStopped(card)
 		taken := third.ARQs()[0].Handle.UUID
-		s.DefineGuestWith(b.host, owner.ARQs()[0].Handle.UUID)
+		contested := owner.ARQs()[0].Handle.UUID
+		s.DefineGuestWith(b.host, contested)
 		restore()
 		b.Pass(3 * time.Minute)
 
 		b.wantRestoreError("is also in the definition of server "+owner.ID, s)
+		b.setStatus(owner, "ERROR", "") // its guest stays on
+		b.wantRestoreError("server "+owner.ID+" on the same host has one of its devices", s, "--device", contested)
+		b.setRunning(owner)
 		b.wantRestoreError("server "+third.ID+" on the same host has one of its devices", s, "--device", taken)
 		b.mustManage("arq", "restore", third.ID)
 		b.mustManage("arq", "restore", owner.ID)

@@ -15,7 +15,7 @@ import (
 // If its host shows no definitions, only Nova's list of servers leads to it.
 
 // listUnseenUsers returns the other servers of such a host whose records name a free mediated device of a deployable. It refuses
-// if a server without a record may have one.
+// if a server without a record may have one. With --spare, it ignores the servers that are powered off.
 func (r *restoration) listUnseenUsers(ctx context.Context, p *reconcile.Deployable) (users []string, err error) {
 	if p.Handles[0].Type != arq.HandleMDEV {
 		return nil, nil
@@ -51,7 +51,7 @@ func (r *restoration) isUnseenUser(ctx context.Context, instance string, p *reco
 	if err != nil || other.Presence != arq.ServerExists {
 		return false, err
 	}
-	if len(r.Spares) > 0 && !isRunning(other.Server) { // it may need a spare too, and the two would wait for each other
+	if len(r.Spares) > 0 && !mayBeRunning(other.Server) { // it may need a spare too, and the two would wait for each other
 		return false, nil
 	}
 	rec, err := r.readRecord(ctx, other.Server, r.tree)

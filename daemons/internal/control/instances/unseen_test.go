@@ -67,6 +67,9 @@ func TestVGPUIsNoSpareWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 		b.host.StopAgent()
 
 		b.wantRestoreError("server "+newer.ID+" may have a unit of", s, "--spare", mdev)
+		b.setStatus(newer, "ERROR", "") // its guest stays on
+		b.mustManage("device", "enable", card.Device().UUID)
+		b.wantRestoreError("server "+newer.ID+" may have a unit of", s, "--spare", mdev)
 		b.setStatus(newer, "SHUTOFF", "")
 		b.mustManage("device", "enable", card.Device().UUID) // the refusal has disabled it
 		b.mustManage("arq", "restore", s.ID, "--spare", mdev, "--dry-run")
