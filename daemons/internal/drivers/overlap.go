@@ -69,10 +69,16 @@ func cleansAny(d agent.Driver, functions []pci.Address) bool {
 	return agent.CleansDevices(d)
 }
 
+// driveSelector is the NVMe driver, or a custom driver that embeds it.
+type driveSelector interface {
+	Addresses() ([]pci.Address, error)
+	FindSerial(address string) string
+}
+
 // reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It returns nil if
 // discovery fails; the agent logs that error later.
 func reportedAddresses(ctx context.Context, d agent.Driver) []pci.Address {
-	if drives, ok := d.(*nvmedriver.Driver); ok { // includes drives that are selected but not yet reported
+	if drives, ok := d.(driveSelector); ok { // includes drives that are selected but not yet reported
 		selected, _ := drives.Addresses()
 		return selected
 	}

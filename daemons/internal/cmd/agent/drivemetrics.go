@@ -15,7 +15,7 @@ import (
 type driveMetrics struct {
 	total   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
-	driver  atomic.Pointer[nvmedriver.Driver] // nil on a host without the driver
+	driver  atomic.Pointer[driveSource] // nil on a host without the driver
 
 	states, progress, readProgress, age, stalled, waiting, retries, undelivered, warning *prometheus.Desc
 }
@@ -46,11 +46,17 @@ func newDriveMetrics(registry prometheus.Registerer) *driveMetrics {
 	return m
 }
 
+// driveSource is what the gauges need of the NVMe driver, or of a custom driver that embeds it.
+type driveSource interface {
+	driveLister
+	Retries() map[string]int
+}
+
 // watchDrivers makes the NVMe driver, if enabled, the source of the gauges.
 func (m *driveMetrics) watchDrivers(made []agent.Driver) {
 	for _, d := range made {
-		if drives, ok := d.(*nvmedriver.Driver); ok {
-			m.driver.Store(drives)
+		if drives, ok := d.(driveSource); ok {
+			m.driver.Store(&drives)
 		}
 	}
 }
@@ -72,10 +78,11 @@ func (m *driveMetrics) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector]. A host without the driver exports no drive metrics.
 func (m *driveMetrics) Collect(to chan<- prometheus.Metric) {
-	driver := m.driver.Load()
-	if driver == nil {
+	source := m.driver.Load()
+	if source == nil {
 		return
 	}
+	driver := *source
 	m.total.Collect(to)
 	m.seconds.Collect(to)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
-	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/nvme/udev"
 )
 
@@ -20,7 +19,7 @@ const (
 )
 
 // findMissingUdevRules returns the serial numbers of the managed drives that have no udev rule.
-func (d Daemon) findMissingUdevRules(driver *nvmedriver.Driver) ([]string, error) {
+func (d Daemon) findMissingUdevRules(driver driveLister) ([]string, error) {
 	var serials []string
 	for _, drive := range driver.Drives() {
 		if isManaged(drive) {
@@ -52,7 +51,7 @@ func (d Daemon) withUdevCheck(reported func(error), drivers []agent.Driver, log 
 		mu.Lock()
 		defer mu.Unlock()
 		for _, driver := range drivers {
-			drives, ok := driver.(*nvmedriver.Driver)
+			drives, ok := driver.(driveLister)
 			if !ok {
 				continue
 			}

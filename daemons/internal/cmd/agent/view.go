@@ -159,7 +159,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 			applyReport(driver.Name(), device, at)
 			applyUnusableDevice(driver.Name(), device, at)
 		}
-		if drives, ok := driver.(*nvmedriver.Driver); ok {
+		if drives, ok := driver.(driveLister); ok {
 			markWaitingDrives(drives, at)
 		}
 	}
@@ -179,7 +179,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 }
 
 // markWaitingDrives marks selected but unschedulable NVMe drives as refused, with the reason.
-func markWaitingDrives(drives *nvmedriver.Driver, at map[pci.Address]*explain.Function) {
+func markWaitingDrives(drives driveLister, at map[pci.Address]*explain.Function) {
 	for _, s := range drives.Drives() {
 		address, err := pci.ParseAddress(s.Address)
 		if f := at[address]; err == nil && f != nil && s.Reason != "" && f.Verdict == explain.Unmatched {
