@@ -1,6 +1,8 @@
 package hardware
 
 import (
+	"strings"
+
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -29,6 +31,15 @@ func (a *Address) UnmarshalText(text []byte) error {
 	parsed, err := pci.ParseAddress(string(text))
 	*a = Address(parsed)
 	return err
+}
+
+// JoinAddresses returns a comma-separated list for messages.
+func JoinAddresses(addresses []Address) string {
+	texts := make([]string, len(addresses))
+	for i, a := range addresses {
+		texts[i] = a.String()
+	}
+	return strings.Join(texts, ", ")
 }
 
 // ListAddresses returns the PCI addresses of a device's control path and attach handles. It may repeat an address.

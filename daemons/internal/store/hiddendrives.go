@@ -14,10 +14,11 @@ import (
 // address, and only the guests' definitions contradict that.
 
 // HiddenDriveAdvice says how to settle a [Rival] with IsHiddenDrive.
-const HiddenDriveAdvice = "stop the servers concerned, bind their drives to the nvme driver, and wait for the host's next report"
+const HiddenDriveAdvice = "stop the servers concerned, bind these drives to the nvme driver, and wait for the host's next report; " +
+	"only then remove the definition if its server no longer exists"
 
 // ListDisputedDrives returns the evidence against the hidden drives of a host, by device UUID. If a guest is defined with a hidden
-// drive that was never bound to it, that drive and the guest's own hidden drives may have changed places.
+// drive that it does not hold, that drive and the guest's own hidden drives may have changed places.
 func (s *Store) ListDisputedDrives(ctx context.Context, host *Host) (rivals map[string]*Rival, err error) {
 	if len(host.Hardware.Guests) == 0 {
 		return nil, nil
@@ -41,16 +42,20 @@ func (t *tx) listDisputedDrives(ctx context.Context, host *Host) (map[string]*Ri
 			if err != nil {
 				return nil, err
 			}
-			isStaleDefinition := slices.ContainsFunc(history, func(b BindRecord) bool { return b.DeviceUUID == defined.UUID })
-			if isStaleDefinition {
+			wasBound := slices.ContainsFunc(history, func(b BindRecord) bool { return b.DeviceUUID == defined.UUID })
+			held := slices.DeleteFunc(slices.Clone(hidden), func(d reconcile.Device) bool { return !host.isHeldBy(&d, guest) })
+			isStaleDefinition := wasBound && len(held) == 0 // no drive of the guest can have moved here unseen
+			isBoundSinceReport := host.isHeldBy(&defined, guest)
+			if isStaleDefinition || isBoundSinceReport {
 				continue
 			}
 			rival := &Rival{Instance: guest, Device: defined.UUID, IsHiddenDrive: true}
-			for _, d := range hidden {
-				if d.UUID == defined.UUID || host.isHeldBy(&d, guest) {
-					rivals[d.UUID] = rival
-				}
+			for _, d := range append(held, defined) {
+				rivals[d.UUID] = rival
+				rival.disputed = append(rival.disputed, hardware.ListAddresses(&d)...)
 			}
+			slices.SortFunc(rival.disputed, hardware.Address.Compare)
+			rival.disputed = slices.Compact(rival.disputed)
 		}
 	}
 	return rivals, nil

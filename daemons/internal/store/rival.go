@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Rival is an instance that has received the device of another's ARQ. Only a restored database still has such an ARQ.
+// Rival is an instance that seems to have received the device of another's ARQ. Such an ARQ usually comes from a restored database.
 type Rival struct {
 	Instance string
 	Device   string // UUID
@@ -22,13 +22,14 @@ type Rival struct {
 	// IsHiddenDrive marks a result of [Store.ListDisputedDrives]. Instance is then the guest that is defined with Device, and can be
 	// the ARQ's own.
 	IsHiddenDrive bool
+	disputed      []hardware.Address // the hidden drives that may have changed places
 }
 
 // String describes the evidence.
 func (r *Rival) String() string {
 	if r.IsHiddenDrive {
-		return fmt.Sprintf("drives may have changed places: instance %s is defined with drive %s, which is not bound to it and shows no serial number",
-			r.Instance, r.Device)
+		return fmt.Sprintf("drives may have changed places: instance %s is defined with drive %s, which is not bound to it, "+
+			"and the agent sees no serial number at %s", r.Instance, r.Device, hardware.JoinAddresses(r.disputed))
 	}
 	return fmt.Sprintf("according to %s, its device %s has since gone to instance %s", r.Witness, r.Device, r.Instance)
 }

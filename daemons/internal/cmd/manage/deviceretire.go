@@ -144,7 +144,7 @@ func (s *session) writeRetirement(host string, retired store.Retired) error {
 	}
 	var lines []string
 	if retired.Functions != nil {
-		lines = append(lines, fmt.Sprintf("%s %s of host %s", s.chooseTense("retired", "would retire"), joinFunctions(retired.Functions), host))
+		lines = append(lines, fmt.Sprintf("%s %s of host %s", s.chooseTense("retired", "would retire"), hardware.JoinAddresses(retired.Functions), host))
 	}
 	for _, d := range retired.Devices {
 		owners := append([]store.Owner{}, retired.Owners[d.UUID]...)
@@ -159,7 +159,7 @@ func (s *session) writeRetirement(host string, retired store.Retired) error {
 	}
 	if result.Rules != nil {
 		lines = append(lines, fmt.Sprintf("the set's other members (%s) return once set and set_size in %s fit them; restart the agent after a change",
-			joinFunctions(result.Survivors), strings.Join(result.Rules, " and ")))
+			hardware.JoinAddresses(result.Survivors), strings.Join(result.Rules, " and ")))
 	}
 	return s.writeChange(result, lines...)
 }
@@ -177,12 +177,4 @@ func (d retiredDevice) describeData() (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s, and leaves with the data of server %s (project %s)", state, o.Instance, o.Project))
 	}
 	return lines
-}
-
-func joinFunctions(functions []hardware.Address) string {
-	texts := make([]string, len(functions))
-	for i, a := range functions {
-		texts[i] = a.String()
-	}
-	return strings.Join(texts, ", ")
 }

@@ -234,7 +234,7 @@ func TestDefinitionsShowALostSwapOfDrivesThatTheAgentCannotIdentify(t *testing.T
 
 				w.wantNoStart(first)
 				w.wantNoStart(second)
-				if out := w.Manage("arq", "restore", first.ID); !strings.Contains(out.Stderr, "bind their drives to the nvme driver") {
+				if out := w.Manage("arq", "restore", first.ID); !strings.Contains(out.Stderr, "bind these drives to the nvme driver") {
 					w.Errorf("arq restore: %+v", out)
 				}
 				if out := w.Manage("audit"); strings.Count(out.Stdout, "drives may have changed places") != 2 {
