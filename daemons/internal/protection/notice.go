@@ -19,7 +19,7 @@ const (
 	GuestsUnseen Code = "guests_unseen"
 	// SerialsUnseen means that the agent lacks the privilege to read PCIe serial numbers.
 	SerialsUnseen Code = "serials_unseen"
-	// DriverIncomplete means that a custom driver replaces or wraps the PCI or NVMe driver, and lacks one of its optional methods.
+	// DriverIncomplete means that a custom driver reports NVMe drives or is called pci_driver, and lacks a method of the built-in driver.
 	DriverIncomplete Code = "driver_incomplete"
 	// MachineUnseen means that the agent cannot read or send the machine's DMI UUID.
 	MachineUnseen Code = "machine_unseen"
@@ -77,7 +77,7 @@ func (c Code) describe() (consequence, remedy string) {
 		return "cards of one model that are swapped or replaced go unnoticed, so a server can get another's card",
 			"give the agent CAP_SYS_ADMIN, which PCIe serial numbers need"
 	case DriverIncomplete:
-		return "after a change of PCI addresses, a rule can select a device of the host unnoticed; without FindSerial, " +
+		return "after a change of PCI addresses, a rule can silently select a device that the host uses; if FindSerial is missing, " +
 				"a database restore can also give a server another's drive",
 			"embed the *pcidriver.Driver or *nvmedriver.Driver in the custom driver, or implement the missing methods"
 	case MachineUnseen:

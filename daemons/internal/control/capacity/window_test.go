@@ -16,7 +16,7 @@ func opensWindow(operation string) bool {
 	case "Begin", "ReplaceDevice": // a bind takes a function, and so excludes its relatives
 	case "SaveCensus": // devices have moved during a reboot, and the report that follows updates Placement
 	case "ScheduleCleanup": // a sweep has found that an available device may have had a guest
-	case "DoubtDevice": // the agent has found the same, and its report follows; device clean reserves right afterwards
+	case "DoubtDevice": // the agent or an operator has found the same; the report or the command then updates Placement
 	case "Withdraw": // a report has found a change
 	case "SaveInspection": // the agent has found a guest without an ARQ, and its report follows
 	case "SetDeviceStatus": // a device is disabled, or one is enabled that was never reserved

@@ -18,7 +18,6 @@ func TestRareRepairs(t *testing.T) {
 		// A server must be restored with the data of the drive that the operator names.
 		"an archived copy of the drive's state lacks the owner":  659,
 		"the guest was taken for a process of the host":          483,
-		"the backup revives an owner whose data was erased":      540,
 		"the bind is lost before the agent has seen it":          237,
 		"an earlier drive in error hides a drive without owners": 299,
 
@@ -30,12 +29,15 @@ func TestRareRepairs(t *testing.T) {
 		"the record of the dead drive's erase is lost":          425,
 		"the record of only one of the server's drives is lost": 408,
 
+		// TestRareRepairsWithoutRecalledSerials has the same runs, with further repairs.
+		"recalled serial numbers, and a revived owner":    540,
+		"recalled serial numbers, and a lost renumbering": 341,
+
 		// The printed remedies must return every good drive to service.
-		"a restore loses a drive during an erase that succeeds":               646,
-		"a restore loses a drive during an erase that times out":              697,
-		"a withdrawn drive is adopted while an inspection pauses it":          933,
-		"a restore undoes a renumbering while guests hide the serial numbers": 341,
-		"one drive of a mirror is replaced while the other is unidentified":   262,
+		"a restore loses a drive during an erase that succeeds":             646,
+		"a restore loses a drive during an erase that times out":            697,
+		"a withdrawn drive is adopted while an inspection pauses it":        933,
+		"one drive of a mirror is replaced while the other is unidentified": 262,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSeededWorld(t, seed, runWithRepairs)
