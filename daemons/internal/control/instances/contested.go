@@ -58,8 +58,12 @@ func (r *restoration) checkContender(ctx context.Context, contender, mdev string
 		return refuse("its mediated device %s is also in the definition of server %s; name its devices with --device, "+
 			"and give a free attach handle of the card if the other server has this one", mdev, contender)
 	}
+	if mayBeRunning(other.Server) {
+		return refuse("server %s on the same host has one of its devices, %s, and is powered on; "+
+			"give a free attach handle of the card with --device, or stop that server", contender, mdev)
+	}
 	isDefined := slices.ContainsFunc(r.view.Guests[strings.ToLower(r.server.ID)], isMdev)
-	if isDefined && !mayBeRunning(other.Server) {
+	if isDefined {
 		return nil
 	}
 	return r.checkRivalHasLeft(ctx, contender, mdev)

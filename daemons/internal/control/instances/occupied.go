@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -102,11 +103,7 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
 			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
 	}
-	// The server keeps its recorded handle against a stopped neighbor in two cases. The neighbor is powered off and has a record,
-	// and so starts on its own ARQs or gets another handle. Or the server is powered on, and so may be using the handle even in ERROR.
-	isKnownToBeStopped := other.Presence == arq.ServerExists && !isRunning(other.Server)
-	canMove := len(recorded) > 0 && !mayBeRunning(other.Server)
-	canYield := isKnownToBeStopped && (canMove || r.server.PowerState.IsOn())
+	canYield := other.Presence == arq.ServerExists && keepsHandle(r.server, other.Server, len(recorded) > 0)
 	for _, h := range p.Handles {
 		if h.Held() || !slices.ContainsFunc(names, namesHandle(h)) {
 			continue
@@ -117,4 +114,13 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		}
 	}
 	return nil
+}
+
+// keepsHandle reports whether a server keeps its recorded attach handle against a neighbor that names it too.
+func keepsHandle(server, neighbor nova.Server, neighborHasRecord bool) bool {
+	if mayBeRunning(neighbor) {
+		return isRunning(server) && !isRunning(neighbor) // the power state of a server in ERROR is the weaker evidence
+	}
+	// A neighbor with a record starts on its own ARQs, or gets another handle.
+	return neighborHasRecord || server.PowerState.IsOn()
 }

@@ -204,6 +204,9 @@ func TestNeighborInErrorKeepsItsVGPUWhileItIsPoweredOn(t *testing.T) {
 		b.Pass(3 * time.Minute)
 
 		b.wantRestoreError(neighbor.ID, s)
+		b.setRunning(s)
+		b.setStatus(s, "ERROR", "")
+		b.wantRestoreError(neighbor.ID, s)
 		b.setStatus(neighbor, "SHUTOFF", "")
 		b.mustManage("arq", "restore", s.ID)
 		neighbor.Delete()
@@ -269,6 +272,28 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		b.mustManage("arq", "restore", owner.ID)
 		b.mustManage("arq", "restore", s.ID, "--device", free)
 		b.wantDifferentVGPUs(s, owner)
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
+func TestOperatorCannotTakeTheVGPUOfARunningServerThatHasOnlyARecord(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		card := b.host.Provider(testcloud.MdevParent)
+		owner := b.bootStopped(card)
+		b.completeRecords(owner)
+		contested := owner.ARQs()[0].Handle.UUID
+		restore := b.Backup()
+		s := b.bootStopped(card)
+		s.DefineGuestWith(b.host, contested)
+		restore()
+		b.setRunning(owner)
+		b.Must(owner.DeleteARQs())
+		b.Pass(3 * time.Minute)
+
+		b.wantRestoreError("or stop that server", s, "--device", contested)
+		b.setStatus(owner, "SHUTOFF", "")
+		b.mustManage("arq", "restore", s.ID, "--device", contested)
+		owner.Delete()
 		b.wantRestart(s, testcloud.MdevParent)
 	})
 }
