@@ -15,10 +15,11 @@ import (
 
 // HiddenDriveAdvice says how to settle a [Rival] with IsHiddenDrive.
 const HiddenDriveAdvice = "stop the servers concerned, bind these drives to the nvme driver, and wait for the host's next report; " +
-	"only then remove the definition if its server no longer exists"
+	"if that instance no longer exists, remove its libvirt definition afterwards"
 
 // ListDisputedDrives returns the evidence against the hidden drives of a host, by device UUID. If a guest is defined with a hidden
-// drive that it does not hold, that drive and the guest's own hidden drives may have changed places.
+// drive that it does not hold, that drive and the guest's own hidden drives may have changed places. An earlier bind
+// of that drive does not show that the definition is stale, because the database may have lost a later one.
 func (s *Store) ListDisputedDrives(ctx context.Context, host *Host) (rivals map[string]*Rival, err error) {
 	if len(host.Hardware.Guests) == 0 {
 		return nil, nil
@@ -38,17 +39,10 @@ func (t *tx) listDisputedDrives(ctx context.Context, host *Host) (map[string]*Ri
 	rivals := map[string]*Rival{}
 	for _, defined := range hidden {
 		for _, guest := range host.Hardware.ListGuestsOf(&defined) {
-			history, err := t.readBindHistory(ctx, guest)
-			if err != nil {
-				return nil, err
-			}
-			wasBound := slices.ContainsFunc(history, func(b BindRecord) bool { return b.DeviceUUID == defined.UUID })
-			held := slices.DeleteFunc(slices.Clone(hidden), func(d reconcile.Device) bool { return !host.isHeldBy(&d, guest) })
-			isStaleDefinition := wasBound && len(held) == 0 // no drive of the guest can have moved here unseen
-			isBoundSinceReport := host.isHeldBy(&defined, guest)
-			if isStaleDefinition || isBoundSinceReport {
+			if host.isHeldBy(&defined, guest) { // it has been bound since the report
 				continue
 			}
+			held := slices.DeleteFunc(slices.Clone(hidden), func(d reconcile.Device) bool { return !host.isHeldBy(&d, guest) })
 			rival := &Rival{Instance: guest, Device: defined.UUID, IsHiddenDrive: true}
 			for _, d := range append(held, defined) {
 				rivals[d.UUID] = rival

@@ -1,24 +1,30 @@
 package nvmecleanup_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// loseSwap swaps the drives of the servers in slotOne and slotTwo, starts their guests before the agent, and restores a backup
-// from before the swap. Only the first server has a definition.
-func (w *world) loseSwap(inSlotOne, inSlotTwo *testcloud.Server) {
-	restore := w.backupAll()
+// swapAndHide swaps the drives of the servers in slotOne and slotTwo, defines one guest, and starts both before the agent.
+func (w *world) swapAndHide(inSlotOne, inSlotTwo, defined *testcloud.Server) {
 	w.rebootWith(map[string]string{slotOne: slotTwo, slotTwo: slotOne}, func() {})
-	inSlotOne.DefineGuest(w.Host)
+	defined.DefineGuest(w.Host)
 	w.rebootWith(nil, func() {
 		w.Must(w.Drives.Assign(slotTwo, inSlotOne.ID))
 		w.Must(w.Drives.Assign(slotOne, inSlotTwo.ID))
 	})
 	w.settle(2 * time.Minute)
+}
+
+// loseSwap restores a backup from before a swap that only the definition of the first server shows.
+func (w *world) loseSwap(inSlotOne, inSlotTwo *testcloud.Server) {
+	restore := w.backupAll()
+	w.swapAndHide(inSlotOne, inSlotTwo, inSlotOne)
 	w.restoreAndRestart(restore)
 }
 
@@ -64,15 +70,47 @@ func TestEarlierBindDoesNotHideALostSwap(t *testing.T) {
 	})
 }
 
-func TestStaleDefinitionOfAServerWithAnIdentifiedDriveDisputesNothing(t *testing.T) {
+func TestLostSwapIsDisputedIfTheDefinedServerWasShelvedInTheBackup(t *testing.T) {
 	withStoppedServers(t, func(w *world, first, second *testcloud.Server) {
-		w.exchangeDrives(first, second)
-		first.DefineGuestWith(w.Host, slotOne)
-		w.rebootWith(nil, func() { w.Must(w.Drives.Assign(slotOne, second.ID)) })
+		w.shelveAndErase(first)
+		w.shelveAndErase(second)
+		w.unshelveOn(second, slotOne)
+		restore := w.backupAll()
+		w.unshelveOn(first, slotTwo)
+		w.swapAndHide(second, first, first)
+		w.restoreAndRestart(restore)
+		w.wantNoStart(second)
+
+		w.showSerials()
+		w.wantOwnDrive(second, slotTwo)
+		first.Delete()
+	})
+}
+
+func TestDisputeAfterAReplacementEndsWhenTheSpareIsIdentified(t *testing.T) {
+	withStoppedServers(t, func(w *world, first, _ *testcloud.Server) {
+		w.Must(w.Drives.Plug(slotThree, nvmesim.Config{Serial: "S3", SanitizeBlock: true}))
+		first.DefineGuest(w.Host)
+		w.settle(5 * time.Minute)
+		w.Nova.Update(first.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+		for _, command := range []string{"disable", "replace"} {
+			if out := w.Manage("device", command, hostname, slotOne); out.Code != 0 {
+				w.Fatalf("device %s: %+v", command, out)
+			}
+		}
 		w.settle(3 * time.Minute)
-		w.wantOwnDrive(second, slotOne)
-		w.wantOwnDrive(first, slotTwo)
-		first.UndefineGuest()
+		w.rebootWith(nil, func() {
+			w.Must(w.Drives.Bind(w.Context(), slotOne, ""))
+			w.Must(w.Drives.Bind(w.Context(), slotThree, "vfio-pci"))
+		})
+		w.settle(3 * time.Minute)
+		w.wantNoStart(first)
+
+		w.Must(w.Drives.Bind(w.Context(), slotThree, "nvme"))
+		w.settle(3 * time.Minute)
+		if got, err := first.Start(); !slices.Equal(got, []string{slotThree}) {
+			w.Errorf("the server starts with %v (error %v), want the spare", got, err)
+		}
 	})
 }
 
@@ -100,7 +138,7 @@ func TestDefinitionOfADeletedServerDisputesADriveUntilItIsRemoved(t *testing.T) 
 		w.rebootWith(nil, startGuest)
 		w.settle(3 * time.Minute)
 		w.wantNoStart(first)
-		if out := w.Manage("audit"); !strings.Contains(out.Stdout, "only then remove") {
+		if out := w.Manage("audit"); !strings.Contains(out.Stdout, "remove its libvirt definition afterwards") {
 			w.Errorf("audit gives %+v, want advice on the definition", out)
 		}
 
