@@ -75,18 +75,20 @@ type driveSelector interface {
 	FindSerial(address string) string
 }
 
-// reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It returns nil if
+// reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It omits them if
 // discovery fails; the agent logs that error later.
 func reportedAddresses(ctx context.Context, d agent.Driver) []pci.Address {
+	var out []pci.Address
 	if drives, ok := d.(driveSelector); ok { // includes drives that are selected but not yet reported
-		selected, _ := drives.Addresses()
-		return selected
+		out, _ = drives.Addresses()
+	}
+	if _, isBuiltIn := d.(*nvmedriver.Driver); isBuiltIn { // a custom driver may report further devices
+		return out
 	}
 	found, err := d.Discover(ctx)
 	if err != nil {
-		return nil
+		return out
 	}
-	var out []pci.Address
 	add := func(info string) {
 		parsed, err := arq.ParseHandleInfo(info)
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
@@ -20,15 +19,11 @@ func TestDriverThatEmbedsTheNVMeDriverKeepsTheUdevWarning(t *testing.T) {
 
 func TestDriverThatEmbedsTheNVMeDriverCannotShareANewDriveWithAnotherDriver(t *testing.T) {
 	inWorld(t, func(w *world) {
-		h := w.NewHost("compute-2", testcloud.Hardware{
-			Devices: slotOne + "  144d  a824  010802  nvme  0\n", // check-config reads only sysfs
-			Drives:  map[string]nvmesim.Config{slotOne: {Serial: "S1", SanitizeBlock: true}},
-			Drivers: w.Hardware.Drivers,
-			Config: "[agent]\nenabled_drivers = " + observedName + ", pci_driver\n[nvme]\ndevice_spec = {}\n" +
-				"[pci]\ndevice_spec = {\"product_id\": \"a824\"}\n[workarounds]\nallow_unsafe_devices = true\n",
-		})
-		if got := h.RunRefusingDaemon("check-config"); !strings.Contains(got, "both select "+slotOne) {
-			w.Errorf("check-config says %q, want the overlap", got)
+		w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
+		w.Hardware.Config = "[agent]\nenabled_drivers = " + observedName + ", pci_driver\n[nvme]\ndevice_spec = {}\n" +
+			"[pci]\ndevice_spec = {\"product_id\": \"a824\"}\n[workarounds]\nallow_unsafe_devices = true\n"
+		if got := w.StartRefusingAgent(); !strings.Contains(got, "both select "+slotOne) {
+			w.Errorf("the agent refuses with %q, want the overlap", got)
 		}
 	})
 }
