@@ -78,8 +78,8 @@ func checkDrivers(drivers []Driver, found *discovery) error {
 	return errors.New(strings.Join(causes, ", "))
 }
 
-// listMissingMethods recognizes a wrapper of the NVMe driver by its devices. The devices of the PCI driver look like those of
-// a driver without rules, so only the name shows a wrapper of it.
+// listMissingMethods returns the optional methods that a wrapper of a built-in driver hides. A wrapper of the NVMe driver is
+// recognized by its drives. A wrapper of the PCI driver is recognized by its name, because its devices look like any others.
 func listMissingMethods(d Driver, devices []*cyborg.DriverDevice) (methods []string) {
 	const pciDriverName = "pci_driver" // package pcidriver imports this one
 	reportsDrives := slices.ContainsFunc(devices, func(device *cyborg.DriverDevice) bool { return device.Type.Value() == cyborg.NVME })

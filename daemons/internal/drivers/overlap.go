@@ -75,14 +75,14 @@ type driveSelector interface {
 	FindSerial(address string) string
 }
 
-// reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It omits them if
-// discovery fails; the agent logs that error later.
+// reportedAddresses returns the sorted addresses of a driver's control paths and attach handles, and of the drives that it
+// selects. If discovery fails, it returns only those drives; the agent logs the error later.
 func reportedAddresses(ctx context.Context, d agent.Driver) []pci.Address {
 	var out []pci.Address
 	if drives, ok := d.(driveSelector); ok { // includes drives that are selected but not yet reported
 		out, _ = drives.Addresses()
 	}
-	if _, isBuiltIn := d.(*nvmedriver.Driver); isBuiltIn { // a custom driver may report further devices
+	if _, isBuiltIn := d.(*nvmedriver.Driver); isBuiltIn { // it reports only the drives that it selects
 		return out
 	}
 	found, err := d.Discover(ctx)

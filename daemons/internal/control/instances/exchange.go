@@ -35,7 +35,7 @@ func isRunning(server nova.Server) bool {
 	return server.PowerState.IsOn() && !isStopped(server)
 }
 
-// mayBeRunning also covers a server in ERROR that is powered on. Its guest may be running, or its power state may be stale.
+// mayBeRunning is like [isRunning], but is also true for a powered-on server in ERROR, whose power state may be stale.
 func mayBeRunning(server nova.Server) bool {
 	return server.PowerState.IsOn() && server.Status != "SHUTOFF"
 }

@@ -103,12 +103,12 @@ func (r *restoration) markHandlesOf(ctx context.Context, instance string, p *rec
 		return refuse("instance %s has a unit of %s without an ARQ, and the host does not show which; wait if Nova is working on that server, "+
 			"and otherwise restore it first; if no such server exists, run %s", instance, p.Name, formatUnsetCommand(p.Provider(), instance))
 	}
-	canYield := other.Presence == arq.ServerExists && keepsHandle(r.server, other.Server, len(recorded) > 0)
+	hasPriority := other.Presence == arq.ServerExists && keepsHandle(r.server, other.Server, len(recorded) > 0)
 	for _, h := range p.Handles {
 		if h.Held() || !slices.ContainsFunc(names, namesHandle(h)) {
 			continue
 		}
-		staysWithServer := r.runsOn(h) || (r.isPlanned(h.UUID) && canYield)
+		staysWithServer := r.runsOn(h) || (r.isPlanned(h.UUID) && hasPriority)
 		if !staysWithServer {
 			r.plan.Occupied[h.ID] = instance
 		}
