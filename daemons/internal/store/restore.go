@@ -276,7 +276,7 @@ func (t *tx) reclaimHandle(ctx context.Context, a BindRecord, former formerHandl
 	for _, id := range slices.Concat([]int64{former.ID}, compatible, unused) {
 		if user, isOccupied := occupied[id]; isOccupied {
 			reason = "another guest may use one without an ARQ; free a unit of the device, or restore or hard-reboot instance " + user +
-				" first; if that server is in ERROR, stop it; if it no longer exists, remove its libvirt definition"
+				" first; if that server is in ERROR, stopping it may be enough; if it no longer exists, remove its libvirt definition"
 			continue
 		}
 		h, err := t.allocateHandle(ctx, former.DeployableID, []int64{id})

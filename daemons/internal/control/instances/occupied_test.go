@@ -193,15 +193,54 @@ func TestNeighborWithoutAClaimDoesNotBlockARestore(t *testing.T) {
 	}
 }
 
+// addNeighborInError returns a powered-on server in ERROR that has lost its ARQ and its allocation.
+func (b bay) addNeighborInError() *testcloud.Server {
+	neighbor := b.bootStopped(b.host.Provider(testcloud.MdevParent))
+	b.setRunning(neighbor)
+	b.setStatus(neighbor, "ERROR", "")
+	b.Must(neighbor.DeleteARQs())
+	b.Must(neighbor.Allocate())
+	b.Pass(3 * time.Minute)
+	return neighbor
+}
+
+func TestRunningServerKeepsItsVGPUAgainstANeighborInError(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, _ := b.loseARQOnFullCard()
+		s.UndefineGuest() // a definition would decide by itself
+		neighbor := b.addNeighborInError()
+		b.setRunning(s)
+
+		b.mustManage("arq", "restore", s.ID)
+		neighbor.Delete()
+		b.wantRestart(s, testcloud.MdevParent)
+	})
+}
+
+func TestNeighborInErrorWithoutARecordKeepsItsVGPUAfterAStop(t *testing.T) {
+	runBay(t, describeTwoMdevParents(), func(b bay) {
+		s, others := b.loseARQOnFullCard()
+		restore := b.backUpWithPlacement()
+		neighbor := b.addNeighborInError()
+		restore()
+
+		b.wantRestoreError(neighbor.ID, s)
+		b.setStatus(neighbor, "SHUTOFF", "")
+		b.wantRestoreError("free a unit of the device", s)
+		others[0].Delete()
+		b.Pass(3 * time.Minute)
+		b.mustManage("arq", "restore", s.ID)
+		s.DefineGuest(b.host) // as its start does
+		b.Pass(3 * time.Minute)
+		b.mustManage("arq", "restore", neighbor.ID)
+		b.wantDifferentVGPUs(s, neighbor)
+	})
+}
+
 func TestNeighborInErrorKeepsItsVGPUWhileItIsPoweredOn(t *testing.T) {
 	runBay(t, describeTwoMdevParents(), func(b bay) {
 		s, _ := b.loseARQOnFullCard()
-		neighbor := b.bootStopped(b.host.Provider(testcloud.MdevParent))
-		b.setRunning(neighbor)
-		b.setStatus(neighbor, "ERROR", "")
-		b.Must(neighbor.DeleteARQs())
-		b.Must(neighbor.Allocate())
-		b.Pass(3 * time.Minute)
+		neighbor := b.addNeighborInError()
 
 		b.wantRestoreError(neighbor.ID, s)
 		b.setRunning(s)
