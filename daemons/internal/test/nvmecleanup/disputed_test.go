@@ -29,15 +29,14 @@ func (w *world) loseSwap(inSlotOne, inSlotTwo *testcloud.Server) {
 }
 
 func (w *world) shelveAndErase(s *testcloud.Server) {
-	w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status, n.Host, n.Node = "SHELVED_OFFLOADED", "", "" })
-	w.Must(s.DeleteARQs())
-	w.Must(s.Allocate())
+	s.Offload()
 	w.settle(6 * time.Minute)
 }
 
 func (w *world) unshelveOn(s *testcloud.Server, address string) {
 	w.Must(s.Allocate(w.Provider(address)))
 	s.RunOn(w.Host)
+	w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.VMState = "active" })
 	w.Must(s.Bind(w.Provider(address)))
 	w.Must(w.Drives.Write(address, []byte(s.ID), 8192))
 	w.settle(3 * time.Minute)

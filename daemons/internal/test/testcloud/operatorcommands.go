@@ -107,7 +107,7 @@ func (s *Server) runAction(action string) {
 	case "stop":
 		s.cloud.Nova.Update(s.ID, func(n *NovaServer) { n.Status, n.VMState = "SHUTOFF", "stopped" })
 	case "shelve":
-		s.offload()
+		s.Offload()
 	case "unshelve": // the rig has no scheduler, and Nova leaves a server offloaded if it finds no host
 	case "delete":
 		s.Delete()
@@ -116,8 +116,8 @@ func (s *Server) runAction(action string) {
 	}
 }
 
-// offload shelves the server in Nova's order.
-func (s *Server) offload() {
+// Offload shelves the server in Nova's order.
+func (s *Server) Offload() {
 	c := s.cloud
 	c.Helper()
 	c.Nova.Update(s.ID, func(n *NovaServer) {
