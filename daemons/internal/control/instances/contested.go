@@ -58,11 +58,15 @@ func (r *restoration) checkContender(ctx context.Context, contender, mdev string
 		return refuse("its mediated device %s is also in the definition of server %s; name its devices with --device, "+
 			"and give a free attach handle of the card if the other server has this one", mdev, contender)
 	}
-	if mayBeRunning(other.Server) {
-		return refuse("server %s on the same host has one of its devices, %s, and is powered on; "+
-			"give a free attach handle of the card with --device, or stop that server", contender, mdev)
-	}
 	isDefined := slices.ContainsFunc(r.view.Guests[strings.ToLower(r.server.ID)], isMdev)
+	if mayBeRunning(other.Server) {
+		advice := "give a free attach handle of the card with --device"
+		isHeld := slices.ContainsFunc(listHandles(r.site.Devices), func(h *reconcile.Handle) bool { return isMdev(h.UUID) && h.Held() })
+		if isDefined && !isHeld { // otherwise a stop may only lead to another refusal
+			advice += ", or stop that server"
+		}
+		return refuse("server %s on the same host has one of its devices, %s, and is powered on; %s", contender, mdev, advice)
+	}
 	if isDefined {
 		return nil
 	}

@@ -307,8 +307,12 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		b.wantRestoreError("server "+owner.ID+" on the same host has one of its devices", s, "--device", contested)
 		b.setRunning(owner)
 		b.wantRestoreError("server "+third.ID+" on the same host has one of its devices", s, "--device", taken)
+		const adviceWithoutStop = "give a free attach handle of the card with --device\n"
+		b.setRunning(third)
+		b.wantRestoreError(adviceWithoutStop, s, "--device", taken)
 		b.mustManage("arq", "restore", third.ID)
 		b.mustManage("arq", "restore", owner.ID)
+		b.wantRestoreError(adviceWithoutStop, s, "--device", contested)
 		b.mustManage("arq", "restore", s.ID, "--device", free)
 		b.wantDifferentVGPUs(s, owner)
 		b.wantRestart(s, testcloud.MdevParent)
