@@ -19,7 +19,7 @@ const (
 	GuestsUnseen Code = "guests_unseen"
 	// SerialsUnseen means that the agent lacks the privilege to read PCIe serial numbers.
 	SerialsUnseen Code = "serials_unseen"
-	// DriverIncomplete means that a custom driver reports NVMe drives or is called pci_driver, and lacks FindSerial, Addresses or Select.
+	// DriverIncomplete means that a custom driver reports NVMe drives or is called pci_driver, and lacks a method that a protection needs.
 	DriverIncomplete Code = "driver_incomplete"
 	// MachineUnseen means that the agent cannot read or send the machine's DMI UUID.
 	MachineUnseen Code = "machine_unseen"
