@@ -148,3 +148,22 @@ func TestDefinitionOfADeletedServerDisputesADriveUntilItIsRemoved(t *testing.T) 
 		w.wantOwnDrive(first, slotOne)
 	})
 }
+
+func TestOutdatedDefinitionDisputesADriveUntilItsServerStarts(t *testing.T) {
+	withStoppedServers(t, func(w *world, first, second *testcloud.Server) {
+		w.exchangeDrives(first, second)
+		first.DefineGuestWith(w.Host, slotOne)
+		startGuest := func() { w.Must(w.Drives.Assign(slotOne, second.ID)) }
+		w.rebootWith(nil, startGuest)
+		w.settle(3 * time.Minute)
+		w.wantNoStart(second)
+
+		w.showSerials()
+		w.wantOwnDrive(first, slotTwo)
+		first.DefineGuest(w.Host) // as its start does
+		w.rebootWith(nil, startGuest)
+		w.settle(3 * time.Minute)
+		w.wantOwnDrive(second, slotOne)
+		first.UndefineGuest()
+	})
+}
