@@ -154,11 +154,13 @@ func TestOutdatedDefinitionDisputesADriveUntilItsServerStarts(t *testing.T) {
 		w.exchangeDrives(first, second)
 		first.DefineGuestWith(w.Host, slotOne)
 		startGuest := func() { w.Must(w.Drives.Assign(slotOne, second.ID)) }
-		w.rebootWith(nil, startGuest)
-		w.settle(3 * time.Minute)
-		w.wantNoStart(second)
+		for range 2 { // the refusal returns after each boot
+			w.rebootWith(nil, startGuest)
+			w.settle(3 * time.Minute)
+			w.wantNoStart(second)
+			w.showSerials()
+		}
 
-		w.showSerials()
 		w.wantOwnDrive(first, slotTwo)
 		first.DefineGuest(w.Host) // as its start does
 		w.rebootWith(nil, startGuest)
