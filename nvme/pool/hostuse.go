@@ -51,8 +51,7 @@ func (m *Manager) watchUnselected(ctx context.Context, found []pci.Device) {
 // findHostUsers returns the users of a drive on the host. The result is empty if the use could come from the drive's
 // current or last owner.
 func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMode) []string {
-	mayBeOwner := !o.isOnHost() && (mode == agedSnapshot || o.entry.Held || len(o.saved.Tenancies) > 0)
-	if mayBeOwner || o.isForeign() || o.entry.State == nvme.Allocated {
+	if o.mayBeWithOwner(mode) || o.isForeign() || o.entry.State == nvme.Allocated {
 		return nil
 	}
 	// Errors are ignored here, because the inspection and the erase check for users again.
@@ -61,10 +60,34 @@ func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMo
 		return users
 	}
 	users, _ := m.findUsers(ctx, o)
-	if len(users) > 0 && mode == freshSnapshot && o.isFree() && m.hasLeftAvailable(ctx, o) {
+	if len(users) == 0 {
+		return nil
+	}
+	m.refreshDriver(ctx, o)
+	if o.mayBeWithOwner(mode) {
+		return nil
+	}
+	if mode == freshSnapshot && o.isFree() && m.hasLeftAvailable(ctx, o) {
 		return nil
 	}
 	return users
+}
+
+// mayBeWithOwner reports whether the drive may have left the nvme driver for its current or last owner.
+func (o *observation) mayBeWithOwner(mode scanMode) bool {
+	mayHaveOwner := mode == agedSnapshot || o.entry.Held || len(o.saved.Tenancies) > 0
+	return mayHaveOwner && !o.isOnHost()
+}
+
+// refreshDriver corrects the observation if the drive has left the nvme driver since the scan, as it does when a guest
+// starts. If the driver cannot be read, the scan's result stays in force.
+func (m *Manager) refreshDriver(ctx context.Context, o *observation) {
+	if !o.isOnHost() {
+		return
+	}
+	if driver, err := m.cfg.Machine.Driver(ctx, o.address.String()); err == nil {
+		o.decision.Device.Driver = driver
+	}
 }
 
 // findUsers returns the users of a drive, including an unidentified user that has it open exclusively.
