@@ -79,13 +79,13 @@ func (o *observation) mayBeWithOwner(mode scanMode) bool {
 	return mayHaveOwner && !o.isOnHost()
 }
 
-// refreshDriver corrects the observation if the drive has left the nvme driver since the scan, as it does when a guest
-// starts. If the driver cannot be read, the scan's result stays in force.
+// refreshDriver corrects the observation if the drive has moved from nvme to another driver since the scan, as it does when
+// a guest starts. An unreadable or missing driver is no evidence of a guest.
 func (m *Manager) refreshDriver(ctx context.Context, o *observation) {
 	if !o.isOnHost() {
 		return
 	}
-	if driver, err := m.cfg.Machine.Driver(ctx, o.address.String()); err == nil {
+	if driver, err := m.cfg.Machine.Driver(ctx, o.address.String()); err == nil && driver != "" {
 		o.decision.Device.Driver = driver
 	}
 }
