@@ -1,7 +1,6 @@
 package pool_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/nvme"
@@ -21,11 +20,8 @@ func TestHiddenDriveKeepsItsOwnerWhenALedgerListsItElsewhere(t *testing.T) {
 				must(r, r.host.Assign(slot2, "another guest"))
 				m, err := pool.NewManager(r.cfg, &gatedLedger{})
 				must(r, err)
-				ctx, cancel := context.WithCancel(r.Context())
-				wait, err := m.Start(ctx, func() {})
-				must(r, err)
-				defer wait()
-				defer cancel()
+				ctx, stop := r.startManager(m)
+				defer stop()
 				entry := pool.Entry{
 					Device: "device", State: nvme.Allocated, Held: true, HasOwner: true,
 					Owner: pool.Owner{Instance: "guest", ARQ: "request"}, Drive: pool.Drive{Serial: "S1"},

@@ -1,7 +1,6 @@
 package pool_test
 
 import (
-	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -52,11 +51,8 @@ func TestGuestThatStartsDuringAScanIsNotTakenForTheHost(t *testing.T) {
 				ledger := &gatedLedger{state: nvme.PendingCleaning}
 				m, err := pool.NewManager(r.cfg, ledger)
 				must(r, err)
-				ctx, cancel := context.WithCancel(r.Context())
-				wait, err := m.Start(ctx, func() {})
-				must(r, err)
-				defer wait()
-				defer cancel()
+				ctx, stop := r.startManager(m)
+				defer stop()
 				for range 2 { // the first pass erases the drive
 					must(r, m.Reconcile(ctx, ledger.snapshot()))
 					advance(3 * time.Minute)

@@ -191,11 +191,8 @@ func TestOwnedForeignAndUnknownEntriesAreNeverTouched(t *testing.T) {
 	withRig(t, nvmesim.Config{}, func(r *rig) {
 		r.writeSecret()
 		m := r.observer()
-		ctx, cancel := context.WithCancel(r.Context())
-		wait, err := m.Start(ctx, func() {})
-		must(r, err)
-		defer wait()
-		defer cancel()
+		ctx, stop := r.startManager(m)
+		defer stop()
 		address, err := pci.ParseAddress(slot1)
 		must(r, err)
 		entries := []pool.Entry{{State: ""}, {State: "unknown"}, {State: nvme.Allocated}, {State: nvme.Failed}}

@@ -57,11 +57,8 @@ func TestRefusedEraseWaitsWithoutFailing(t *testing.T) {
 		ledger := &gatedLedger{opens: time.Now().Add(3 * time.Hour), state: nvme.PendingCleaning}
 		m, err := pool.NewManager(r.cfg, ledger)
 		must(r, err)
-		ctx, cancel := context.WithCancel(r.Context())
-		wait, err := m.Start(ctx, func() {})
-		must(r, err)
-		defer wait()
-		defer cancel()
+		ctx, stop := r.startManager(m)
+		defer stop()
 		runPasses := func(n int, state nvme.State, reason string) {
 			r.Helper()
 			for range n {

@@ -1,6 +1,7 @@
 package pool_test
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -75,6 +76,18 @@ func (r *rig) restart() {
 	r.Pool, err = pool.Open(r.Context(), r.cfg)
 	must(r, err)
 	advance(3 * time.Minute)
+}
+
+// startManager starts a manager whose passes the test runs itself. The stop function waits for the manager's jobs.
+func (r *rig) startManager(m *pool.Manager) (ctx context.Context, stop func()) {
+	r.Helper()
+	ctx, cancel := context.WithCancel(r.Context())
+	wait, err := m.Start(ctx, func() {})
+	must(r, err)
+	return ctx, func() {
+		cancel()
+		wait()
+	}
 }
 
 func advance(d time.Duration) {
