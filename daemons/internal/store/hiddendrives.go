@@ -15,7 +15,7 @@ import (
 
 // HiddenDriveAdvice says how to settle a [Rival] with IsHiddenDrive.
 const HiddenDriveAdvice = "stop the servers concerned, bind these drives to the nvme driver, and wait for the host's next report; " +
-	"if that instance has left the host, remove its libvirt definition afterwards"
+	"if that instance no longer exists, remove its libvirt definition afterwards"
 
 // ListDisputedDrives returns the evidence against the hidden drives of a host, by device UUID. If a guest is defined with a hidden
 // drive that it does not hold, that drive and the guest's own hidden drives may have changed places. An earlier bind
