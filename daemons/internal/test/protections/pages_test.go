@@ -74,7 +74,7 @@ func TestPCIPageSelectsCardsOnAnUnconfiguredHost(t *testing.T) {
 	})
 }
 
-func TestPCIPageAddsACleanupCommand(t *testing.T) {
+func TestCleaningPageAddsACleanupCommand(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := addPageHost(c)
 		h.Hardware.SimulatesCleanup = true
@@ -122,7 +122,7 @@ func TestPCIPageChangesTheModeOfAHeldCard(t *testing.T) {
 	})
 }
 
-func TestCapacityPageReturnsADisabledCardToService(t *testing.T) {
+func TestTroubleshootingPageReturnsADisabledCardToService(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := addPageHost(c)
 		c.Boot(h.Provider(first))
@@ -132,7 +132,7 @@ func TestCapacityPageReturnsADisabledCardToService(t *testing.T) {
 	})
 }
 
-func TestProgramsPagePreviewsAndAuditsAChange(t *testing.T) {
+func TestCLIPagePreviewsAndAuditsAChange(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := addPageHost(c)
 		p := openPage(c, h, "reference/cli.md")
@@ -143,7 +143,7 @@ func TestProgramsPagePreviewsAndAuditsAChange(t *testing.T) {
 	})
 }
 
-func TestProtectionsPageShowsANoticeUntilItsRemedy(t *testing.T) {
+func TestSecurityPageShowsANoticeUntilItsRemedy(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h := addPageHost(c)
 		c.Must(os.RemoveAll(filepath.Join(h.Dir, "libvirt")))
@@ -156,7 +156,7 @@ func TestProtectionsPageShowsANoticeUntilItsRemedy(t *testing.T) {
 	})
 }
 
-func TestNVMeHostPageGivesTheBootDiskNoRule(t *testing.T) {
+func TestNVMePageGivesTheBootDiskNoRule(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		const bootDisk, guestDrive = "0000:01:00.0", "0000:5e:00.0"
 		hardware := testcloud.Drives(bootDisk, guestDrive)

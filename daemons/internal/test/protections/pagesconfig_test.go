@@ -46,7 +46,7 @@ func TestConfigPageFindsAMisspeltOption(t *testing.T) {
 	})
 }
 
-func TestPolicyPageDeniesTheListOfDevicesToMembers(t *testing.T) {
+func TestAPIPageDeniesTheListOfDevicesToMembers(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		var code int
 		p := manual.Open(c.T, "deploy/api.md", func(args []string) string {

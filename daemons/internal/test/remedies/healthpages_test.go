@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
-func TestHealthPageLeadsFromALostCardToAHealthyFleet(t *testing.T) {
+func TestTroubleshootingPageLeadsFromALostCardToAHealthyFleet(t *testing.T) {
 	runWorld(t, func(w *world) {
 		w.addHost(describePair(""))
 		s := w.bootOnFirst()

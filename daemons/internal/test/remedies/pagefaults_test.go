@@ -39,7 +39,7 @@ func runAfterFailedCleanup(t *testing.T, test func(reader)) {
 	})
 }
 
-func TestCleanCardsPageRepeatsAFailedCleanup(t *testing.T) {
+func TestCleaningPageRepeatsAFailedCleanup(t *testing.T) {
 	runAfterFailedCleanup(t, func(r reader) {
 		p := r.open("devices/cleaning.md", "Clean a card again")
 		p.RunThrough("device clean")
@@ -49,7 +49,7 @@ func TestCleanCardsPageRepeatsAFailedCleanup(t *testing.T) {
 	})
 }
 
-func TestCleanCardsPageOverridesAFailedCleanup(t *testing.T) {
+func TestCleaningPageOverridesAFailedCleanup(t *testing.T) {
 	runAfterFailedCleanup(t, func(r reader) {
 		r.open("devices/cleaning.md", "Declare a card clean").RunRest()
 		r.wantNoProblems()
@@ -64,7 +64,7 @@ func TestTroubleshootingPageShowsAFailedCleanup(t *testing.T) {
 	})
 }
 
-func TestFaultsPageKeepsALostCardOutOfService(t *testing.T) {
+func TestHardwarePageKeepsALostCardOutOfService(t *testing.T) {
 	runReader(t, describePair(""), func(r reader) {
 		revive := r.host.KillCard(second)
 		r.settle()
@@ -82,7 +82,7 @@ func TestFaultsPageKeepsALostCardOutOfService(t *testing.T) {
 	})
 }
 
-func TestFaultsPageAcceptsANarrowLink(t *testing.T) {
+func TestHardwarePageAcceptsANarrowLink(t *testing.T) {
 	runReader(t, testcloud.Hardware{Devices: gpuBehindPort, Config: selectGPUs("")}, func(r reader) {
 		r.writeAttribute(first, "current_link_width", "4")
 		r.settle()
@@ -91,7 +91,7 @@ func TestFaultsPageAcceptsANarrowLink(t *testing.T) {
 	})
 }
 
-func TestConflictsPageShowsTheCardOfAHeldVirtualFunction(t *testing.T) {
+func TestPCIPageShowsTheCardOfAHeldVirtualFunction(t *testing.T) {
 	h := testcloud.StandardHardware()
 	h.Drives = nil
 	h.Config = "[agent]\nenabled_drivers = pci_driver\n[pci]\n" + `device_spec = {"vendor_id": "1002", "address": "0000:5e:00.*"}`

@@ -126,7 +126,7 @@ func (c cardChange) describeHardware() testcloud.Hardware {
 	return describeNumberedPair(keys)
 }
 
-func TestReplaceCardPagePutsNewHardwareIntoService(t *testing.T) {
+func TestHardwarePagePutsNewHardwareIntoService(t *testing.T) {
 	t.Parallel()
 	changes := map[string]cardChange{
 		"held member":                         {isSet: true, hasCleanup: true, isHeld: true},
@@ -243,7 +243,7 @@ func (c cardChange) breakHardware(r reader) (swap func()) {
 	}
 }
 
-func TestReplaceCardPageRetiresAnUncleanedCard(t *testing.T) {
+func TestHardwarePageRetiresAnUncleanedCard(t *testing.T) {
 	runReader(t, describePair(withCleanup), func(r reader) {
 		s := r.boot(r.host.Provider(second))
 		r.host.KillCard(second)
@@ -256,7 +256,7 @@ func TestReplaceCardPageRetiresAnUncleanedCard(t *testing.T) {
 	})
 }
 
-func TestReplaceCardPageFreesTheRestOfASet(t *testing.T) {
+func TestHardwarePageFreesTheRestOfASet(t *testing.T) {
 	runReader(t, describePair(asPair+withCleanup), func(r reader) {
 		r.host.KillCard(second)
 		r.settle()
@@ -276,7 +276,7 @@ func TestReplaceCardPageFreesTheRestOfASet(t *testing.T) {
 	})
 }
 
-func TestReplaceDevicePageSavesHalfOfAMirror(t *testing.T) {
+func TestHardwarePageSavesHalfOfAMirror(t *testing.T) {
 	runReader(t, testcloud.Drives(first, second, third), func(r reader) {
 		s := r.bootNamed("db-3", r.host.Provider(first), r.host.Provider(second))
 		r.Must(r.host.Drives.Write(second, []byte(tenantData), 8192))

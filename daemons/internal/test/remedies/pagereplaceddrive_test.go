@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-func TestReplacedDrivePageKeepsTheDataUntilItIsCopied(t *testing.T) {
+func TestNVMeRecoveryPageKeepsTheDataUntilItIsCopied(t *testing.T) {
 	t.Parallel()
 	for name, newSlot := range map[string]string{"after a spare": third, "retired after a new drive in its slot": first} {
 		t.Run(name, func(t *testing.T) {
