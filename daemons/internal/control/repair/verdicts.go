@@ -84,7 +84,7 @@ func (e *evidence) explainUnsettled(other judgment) string {
 	case arq.KeepBusy:
 		advice = instances.Remedy(release, other.instance, "")
 	case arq.ReleaseIfStopped:
-		advice = "if nobody needs it, " + removeGuest + ", and delete that server"
+		advice = "if that instance is no longer needed, " + removeGuest + ", and delete that server"
 	case arq.ReleaseIfConfirmed:
 		var steps []string
 		if other.facts.HasDefinition {
