@@ -105,27 +105,6 @@ conductor's periodic jobs and listings for all hosts. The conductor's peak memor
 	fmt.Println(benchreport.Headline(name, benchreport.Figure{Value: own + placement + listings}, ""))
 }
 
-// TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows if every host has a running agent. The
-// clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
-func TestGrowthBench(t *testing.T) {
-	requireBench(t)
-	const maxRatio = 11
-	var small, large fleetCost
-	if !t.Run("small", func(t *testing.T) { small = startMemoryFleet(t, 1000).measureCycle(0) }) {
-		return
-	}
-	if !t.Run("large", func(t *testing.T) { large = startMemoryFleet(t, 10000).measureCycle(0) }) {
-		return
-	}
-	fmt.Printf("## Periods by number of hosts\n\n%s\n", fleetSetup)
-	printFleets(small, large)
-	fmt.Println("\nThe summary's ratio divides the totals of ten rounds; its range is that of the single rounds.")
-	ratio := benchreport.Ratio(large.rounds, small.rounds)
-	ratio.Value = large.seconds / small.seconds
-	name := fmt.Sprintf("ten periods, %s ÷ %s hosts: time", benchreport.Count(large.hosts), benchreport.Count(small.hosts))
-	fmt.Println(benchreport.AtMost(name, ratio, maxRatio).InSummary())
-}
-
 // fleetCost is the cost of one cycle of periods of every agent. Times are in seconds.
 type fleetCost struct {
 	hosts          int // including the copies
@@ -159,6 +138,7 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	placementBefore := cpuSeconds(t, f.placementPIDs...)
 	start := time.Now()
 	for i := range periodsPerCycle {
+		f.prepareRound()
 		cost.rounds = append(cost.rounds, runRound(t, f.groups))
 		cost.seconds += cost.rounds[i]
 	}

@@ -39,20 +39,22 @@ type benchFleet struct {
 	nova        *novasim.Nova
 	// allocate stores a server's allocations in Placement.
 	allocate func(benchServer) error
+	// prepareRound runs before each measured round, and does not count as its time.
+	prepareRound func()
 
 	// trees counts the readings of a host's providers. It stays 0 with the real Placement.
 	trees atomic.Int64
 
-	conductorPID, databasePID int
-	servicePIDs               []int // conductor, database and broker
-	placementPIDs             []int // empty for the in-memory Placement
+	conductorPID, databasePID, brokerPID int
+	servicePIDs                          []int // conductor, database and broker
+	placementPIDs                        []int // empty for the in-memory Placement
 }
 
 func newBenchFleet(t *testing.T, size int) *benchFleet {
 	if benchreport.IsShort() {
 		size = max(size/100, hostsPerFullHost)
 	}
-	f := &benchFleet{t: t, storedHosts: size, nova: testcloud.NewNova()}
+	f := &benchFleet{t: t, storedHosts: size, nova: testcloud.NewNova(), prepareRound: func() {}}
 	for i := range size {
 		f.hosts = append(f.hosts, fmt.Sprintf("%s%05d", hostPrefix, i))
 	}
@@ -77,6 +79,7 @@ func (f *benchFleet) start(providers reconcile.Placement, config string) {
 	f.conductorPID, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, config))
 	f.servicePIDs = append(findServers(t, f.db), f.conductorPID)
 	f.databasePID = f.servicePIDs[0]
+	f.brokerPID = f.servicePIDs[1]
 	for i, host := range f.hosts {
 		f.groupOf(i).add(host)
 	}
