@@ -36,14 +36,14 @@ var kinds = []Kind{
 		Meaning:   "no report was recorded for five report intervals, but the host is not marked stale",
 		Remedy:    "check the conductors, the message bus and the agent",
 		Explains:  agentWork,
-		Procedure: "deploy/monitoring.md#stale-hosts",
+		Procedure: "deploy/monitoring.md#nearly-all-hosts-are-silent",
 	},
 	{
 		Code: "stale", Severity: SeverityWarning, Alert: "CyborgHostStale",
 		Meaning:   "the agent has stopped reporting. With `[conductor] suspend_stale_hosts`, the devices that need it are unschedulable",
 		Remedy:    "start the agent, or run `host forget`",
 		Explains:  agentWork,
-		Procedure: "deploy/monitoring.md#respond-to-an-alert",
+		Procedure: "deploy/monitoring.md#stale-hosts",
 	},
 	{
 		Code: "machine_refused", Severity: SeverityWarning,
