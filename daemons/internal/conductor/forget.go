@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -45,7 +46,9 @@ type HeldError struct {
 }
 
 func (e *HeldError) Error() string {
-	return fmt.Sprintf("cannot forget host %s, it still has: %s; delete or unbind these first", e.Host, strings.Join(e.Holds, "; "))
+	advice := "cyborg-manage host show " + e.Host + " lists its servers; first evacuate, shelve or delete them, which loses the data on their NVMe drives; " +
+		"for any other holder, run cyborg-manage audit"
+	return fmt.Sprintf("cannot forget host %s, it still has: %s; %s", e.Host, strings.Join(e.Holds, "; "), advice)
 }
 
 // Forget removes a host's database rows and resource providers. If orphans is true, it removes only the Cyborg
@@ -276,5 +279,5 @@ func describeHolders(d *reconcile.Device) string {
 	if holds == nil {
 		holds = []string{"device_state " + string(d.State)}
 	}
-	return "device " + d.ControlPath.Info + ": " + strings.Join(holds, ", ")
+	return "device " + hardware.AddressOf(d.ControlPath.Info) + ": " + strings.Join(holds, ", ")
 }

@@ -123,7 +123,7 @@ func (r *Reader) locateCard(ctx context.Context, q CardQuery) (cardPlace, error)
 	if q.Device != "" {
 		d, host, err := r.Store.Device(ctx, q.Device)
 		if _, isRemoved := errors.AsType[*arq.NotFoundError](err); !isRemoved {
-			return cardPlace{host: host, address: AddressOf(d.ControlPath.Info), device: d.UUID}, err
+			return cardPlace{host: host, address: hardware.AddressOf(d.ControlPath.Info), device: d.UUID}, err
 		}
 	}
 	history, err := r.Store.ReadHistory(ctx, store.HistoryQuery{Device: q.Device, Serial: q.Serial})

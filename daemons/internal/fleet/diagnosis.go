@@ -44,7 +44,7 @@ func (s *snapshot) diagnose(h *Host, stored *store.Host) {
 func (g diagnosis) indexDevice(d *Device) {
 	addresses := []string{d.Address, g.findCard(d.Address)}
 	for _, info := range d.handles {
-		function := AddressOf(info)
+		function := hardware.AddressOf(info)
 		addresses = append(addresses, function, g.findCard(function))
 	}
 	for _, address := range addresses {

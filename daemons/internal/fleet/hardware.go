@@ -137,7 +137,7 @@ func (h *Host) markHealth(matches func(Device) bool, health Health) {
 
 func (d *Device) hasFunction(a hardware.Address) bool {
 	text := a.String()
-	return d.Address == text || slices.ContainsFunc(d.handles, func(info string) bool { return AddressOf(info) == text })
+	return d.Address == text || slices.ContainsFunc(d.handles, func(info string) bool { return hardware.AddressOf(info) == text })
 }
 
 // describeUnusable describes a cause that comes from a finding or a mismatch.

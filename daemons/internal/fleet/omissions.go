@@ -33,7 +33,7 @@ func (s *snapshot) addOmissions(h *Host, stored *store.Host) {
 	all := listOmissions(stored)
 	for _, o := range all {
 		ofServer := slices.DeleteFunc(slices.Clone(all), func(other omission) bool { return other.Instance != o.Instance })
-		address := AddressOf(o.handle.Info)
+		address := hardware.AddressOf(o.handle.Info)
 		ways := s.findSite(stored, address).adviseOnOmissions(ofServer)
 		h.Problems = append(h.Problems, Problem{
 			Host: h.Name, Address: address, Reason: newReason(CodeNotAttached, o.describe(), ways), server: o.Instance,

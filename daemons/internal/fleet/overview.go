@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -203,12 +202,4 @@ func (h *Host) addProblem(address string, reason Reason) {
 // HasProblem reports whether a reason is among the problems at an address.
 func (h *Host) HasProblem(address string, reason Reason) bool {
 	return slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.Address == address && p.IsSameReason(reason) })
-}
-
-// AddressOf extracts the PCI address from a control path or attach_info. It returns text unchanged if there is none.
-func AddressOf(text string) string {
-	if address, ok := hardware.ParseAddress(text); ok {
-		return address.String()
-	}
-	return text
 }

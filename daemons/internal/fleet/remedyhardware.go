@@ -50,7 +50,7 @@ func (s site) findHeldRelative() (_ site, isFound bool) {
 		if len(relative.listHolders()) == 0 {
 			continue
 		}
-		relative.address = AddressOf(d.ControlPath.Info)
+		relative.address = hardware.AddressOf(d.ControlPath.Info)
 		if slices.ContainsFunc(relative.listLostCards(), isOnOwnCard) {
 			return relative, true
 		}

@@ -108,7 +108,7 @@ func (s site) hasNewCard() bool {
 	}
 	m := s.host.Hardware.FindMismatch(s.listFunctions()...)
 	isFaulty := slices.ContainsFunc(s.host.State.Report.Problems, func(p reconcile.Problem) bool {
-		return p.Reason == reconcile.ReasonFaulty && AddressOf(p.Device) == s.address
+		return p.Reason == reconcile.ReasonFaulty && hardware.AddressOf(p.Device) == s.address
 	})
 	return m != nil && m.Kind == hardware.Uncleaned && !s.isAbsent() && !isFaulty
 }

@@ -39,7 +39,7 @@ func isPartOfReplacement(h *store.Host, m *hardware.Mismatch) bool {
 
 // listReplacementDevices returns a parked device and any successor.
 func (g diagnosis) listReplacementDevices(parked *reconcile.Device) []*Device {
-	devices := slices.Clone(g.devicesAt[AddressOf(parked.ControlPath.Info)])
+	devices := slices.Clone(g.devicesAt[hardware.AddressOf(parked.ControlPath.Info)])
 	devices = slices.DeleteFunc(devices, func(d *Device) bool { return d.UUID != parked.UUID })
 	for _, address := range g.stored.Hardware.ListPromises(parked) {
 		devices = appendDistinct(devices, g.devicesAt[address.String()]...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/internal/phrase"
@@ -21,7 +22,7 @@ func (s *snapshot) describeReport(h *store.Host) []Problem {
 		problems = append(problems, Problem{Host: host, Reason: newReason(CodeReportFailed, "the last report failed: "+report.Error, adviseReadingLog())})
 	}
 	for _, p := range report.Problems {
-		address := AddressOf(p.Device)
+		address := hardware.AddressOf(p.Device)
 		ways := s.findSite(h, address).adviseOnReported(p)
 		problems = append(problems, Problem{Host: host, Address: address, Reason: newReason(Code(p.Reason), describeReported(p), ways)})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -133,7 +134,7 @@ func newServerDetails(id string, requests []arq.Request, answer novaAnswer) *Ser
 	for _, q := range requests {
 		row := ServerARQ{UUID: q.UUID, State: q.State, Profile: q.ProfileName, Host: q.Hostname, Device: q.Device.UUID}
 		if q.Handle != nil {
-			row.Address = AddressOf(q.Handle.Info.String())
+			row.Address = hardware.AddressOf(q.Handle.Info.String())
 		}
 		v.ARQs = append(v.ARQs, row)
 		v.Project = cmp.Or(v.Project, q.ProjectID)

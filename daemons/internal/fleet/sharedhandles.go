@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -11,7 +12,7 @@ func (s *snapshot) addSharedHandles(h *Host, stored *store.Host) {
 		for _, p := range d.Deployables {
 			for _, handle := range p.Handles {
 				if len(handle.ARQs) > 1 {
-					s.findSite(stored, AddressOf(d.ControlPath.Info)).addSharedHandle(h, handle)
+					s.findSite(stored, hardware.AddressOf(d.ControlPath.Info)).addSharedHandle(h, handle)
 				}
 			}
 		}

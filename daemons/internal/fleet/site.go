@@ -76,7 +76,7 @@ func (s site) isAbsent() bool {
 	m := s.host.Hardware.FindMismatch(s.listFunctions()...)
 	isDisplaced := m != nil && m.Kind == hardware.Displaced
 	isUnreported := slices.ContainsFunc(s.host.State.Report.Problems, func(p reconcile.Problem) bool {
-		return showsAbsence(p) && AddressOf(p.Device) == s.address
+		return showsAbsence(p) && hardware.AddressOf(p.Device) == s.address
 	})
 	return isDisplaced || isUnreported || len(s.listLostCards()) > 0
 }

@@ -66,3 +66,11 @@ func ParseAddress(text string) (Address, bool) {
 	a, err := info.Address()
 	return Address(a), err == nil
 }
+
+// AddressOf extracts the PCI address from a control path or attach_info. It returns text unchanged if there is none.
+func AddressOf(text string) string {
+	if address, ok := ParseAddress(text); ok {
+		return address.String()
+	}
+	return text
+}

@@ -54,7 +54,7 @@ func TestRefusedForgetIsNotAudited(t *testing.T) {
 	withCloud(t, func(c cloud) {
 		c.report(1)
 		c.boot(0)
-		c.run("host forget cn1", 1, "it still has")
+		c.run("host forget cn1", 1, "it still has: device 0000:")
 		if log := c.run("audit-log", 0, ""); strings.Contains(log, "host forget") {
 			c.Errorf("the audit log has the refused command:\n%s", log)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/operations"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -87,7 +87,7 @@ func (s *session) writeCleanups(failure error, runs ...*cleanupRun) error {
 	var lines []string
 	for _, r := range runs {
 		result.Devices = append(result.Devices, cleanedDevice{
-			UUID: r.device.UUID, Address: fleet.AddressOf(r.device.ControlPath.Info), Discarded: r.discarded, change: s.newChange(r.isNeeded),
+			UUID: r.device.UUID, Address: hardware.AddressOf(r.device.ControlPath.Info), Discarded: r.discarded, change: s.newChange(r.isNeeded),
 		})
 		lines = append(lines, r.lines...)
 	}

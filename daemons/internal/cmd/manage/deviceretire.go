@@ -9,7 +9,6 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/repair"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -123,7 +122,7 @@ func (s *session) writeRetirement(host string, retired store.Retired) error {
 		owners := append([]store.Owner{}, retired.Owners[d.UUID]...)
 		isOutOfService := d.NeedsCleanup() && d.State != reconcile.StateAvailable
 		row := retiredDevice{
-			UUID: d.UUID, Address: fleet.AddressOf(d.ControlPath.Info), Type: d.Type, Serial: store.SerialOf(d.VendorBoardInfo),
+			UUID: d.UUID, Address: hardware.AddressOf(d.ControlPath.Info), Type: d.Type, Serial: store.SerialOf(d.VendorBoardInfo),
 			IsUncleaned: isOutOfService || len(owners) > 0, Owners: owners,
 		}
 		result.Devices = append(result.Devices, row)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -94,7 +93,7 @@ func (s *session) setDeviceStatus(ctx context.Context, action string) error {
 		stored[d.UUID] = true
 		claims = append(claims, result.Withdrawn...)
 		row := changedDevice{
-			UUID: d.UUID, Host: named.Host, Address: fleet.AddressOf(d.ControlPath.Info), Enabled: result.IsEnabled, InUse: d.Held(),
+			UUID: d.UUID, Host: named.Host, Address: hardware.AddressOf(d.ControlPath.Info), Enabled: result.IsEnabled, InUse: d.Held(),
 			Reason: result.DescribeReasons(&d), change: s.newChange(result.IsChange),
 		}
 		if len(members) > 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -50,7 +50,7 @@ type forcedRecord struct {
 func (s *session) newForcedRecord(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
-		Device: d.UUID, Host: host, Address: fleet.AddressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
+		Device: d.UUID, Host: host, Address: hardware.AddressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
 	}
 	r.User, r.SudoUser = s.CurrentUser()
 	return r
@@ -80,7 +80,7 @@ func (a auditTrail) write(r forcedRecord) error {
 	if err := statedir.AppendJSON(a.file, r); err != nil {
 		return err
 	}
-	a.log.Warn("operator marked a device clean", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
+	a.log.Warn("operator marked a device clean", "outcome", r.Outcome, "error", r.Reason, "assurance", r.Assurance, "user", r.User,
 		"sudo_user", r.SudoUser, "device", r.Device, "host", r.Host, "address", r.Address, "serial", r.Serial, "record", a.file)
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -138,7 +138,7 @@ func (s *session) newRemoval(host string, removed conductor.Forgotten, removesSt
 func (s *session) describeRemoval(r removal) (lines []string) {
 	verb := s.chooseTense("removed", "would remove")
 	for _, device := range r.Devices {
-		lines = append(lines, verb+" device "+fleet.AddressOf(device))
+		lines = append(lines, verb+" device "+hardware.AddressOf(device))
 	}
 	for _, provider := range r.Providers {
 		lines = append(lines, verb+" provider "+provider)

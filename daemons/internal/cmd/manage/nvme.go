@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -35,7 +35,7 @@ type driveView struct {
 }
 
 func viewOfDrive(d store.Drive) driveView {
-	v := driveView{Host: d.Host, Address: fleet.AddressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
+	v := driveView{Host: d.Host, Address: hardware.AddressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
 	v.Waiting = d.WaitReason
 	v.Failure = d.Failure
 	switch {
