@@ -27,7 +27,7 @@ The agents run the real agent's code in one process, on one simulated PCI tree, 
 agent runs one whole period, one at a time on each client. Ten consecutive rounds are measured, so each agent has one complete period.
 The conductor is a separate process with default settings, on MariaDB. Nova is a fake and Placement is the in-memory one, both served
 over HTTP; their CPU time is not counted. All processes share the machine's CPUs. Check-ins share a listing of Placement's free GPUs, which
-the conductor renews every 15 s. Rounds have no pauses, so a round that takes less than a minute has fewer than a period's four listings.`
+the conductor renews every 15 s. Rounds do not wait for the next minute, so a shorter round has fewer than a period's four listings.`
 
 // TestAgentsBench prints, for docs/benchmarks.md, what the quiet hosts of a full cloud cost.
 func TestAgentsBench(t *testing.T) {

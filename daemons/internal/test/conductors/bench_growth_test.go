@@ -42,8 +42,9 @@ func TestGrowthBench(t *testing.T) {
 // growthCost adds to a cycle's cost where its CPU time goes. Times are in seconds.
 type growthCost struct {
 	fleetCost
-	processes []float64 // the conductor, the database, the broker and the benchmark's process
-	idleCores float64   // of the services, while no agent runs
+	processes   []float64 // the conductor, the database, the broker and the benchmark's process
+	idleCores   float64   // of the services, while no agent runs
+	collections int       // of the benchmark's garbage within a round; see [growthMemoryLimit]
 }
 
 func printProcesses(fleets ...growthCost) {
@@ -52,7 +53,8 @@ func printProcesses(fleets ...growthCost) {
 
 The benchmark's process holds all agents, so it collects its garbage between the rounds. Its CPU time includes that, and the time of the
 rounds does not. The conductor's periodic jobs follow the clock and read the whole fleet, so a longer round includes more of their work.
-Their cost is that of the services in a further minute in which no agent runs.
+Their cost is that of the services in a further minute in which no agent runs. That is an estimate, because the job that counts all units
+runs less often than once a minute in the large fleet.
 `)
 	fmt.Println(benchreport.Header("hosts", "CPU per period: conductor", "database", "broker", "agents, Nova and Placement",
 		"cores of the services without agents", "their CPU per period, less that cost"))
@@ -64,6 +66,11 @@ Their cost is that of the services in a further minute in which no agent runs.
 		withoutJobs := f.cpu - f.idleCores*f.window
 		row = append(row, benchreport.Format(f.idleCores, ""), benchreport.Format(withoutJobs/f.periods, "s"))
 		fmt.Println(benchreport.Row(row...))
+	}
+	for _, f := range fleets {
+		if f.collections > 0 {
+			fmt.Printf("\nWith %s hosts, the process reached its memory limit, so the rounds include %d collections.\n", benchreport.Count(f.hosts), f.collections)
+		}
 	}
 }
 
@@ -79,7 +86,9 @@ func (f *benchFleet) measureGrowth() (cost growthCost) {
 	for i, pid := range pids {
 		before[i] = cpuSeconds(f.t, pid)
 	}
+	collectionsBefore := countUnforcedCollections()
 	cost.fleetCost = f.measureCycle(0)
+	cost.collections = countUnforcedCollections() - collectionsBefore
 	for i, pid := range pids {
 		cost.processes = append(cost.processes, cpuSeconds(f.t, pid)-before[i])
 	}
@@ -92,4 +101,10 @@ func (f *benchFleet) measureGrowth() (cost growthCost) {
 	<-time.After(pause)
 	cost.idleCores = (cpuSeconds(f.t, f.servicePIDs...) - idleBefore) / pause.Seconds()
 	return cost
+}
+
+func countUnforcedCollections() int {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int(stats.NumGC - stats.NumForcedGC)
 }
