@@ -43,11 +43,20 @@ type Forgotten struct {
 type HeldError struct {
 	Host  string
 	Holds []string // each held resource with its holder
+
+	isOrphan bool // the resource is a provider without a device
+}
+
+func newHeldOrphanError(host, provider string) *HeldError {
+	return &HeldError{Host: host, Holds: []string{"an allocation of provider " + provider}, isOrphan: true}
 }
 
 func (e *HeldError) Error() string {
-	advice := "cyborg-manage host show " + e.Host + " lists its servers; first evacuate, shelve or delete them, which loses the data on their NVMe drives; " +
-		"for any other holder, run cyborg-manage audit"
+	advice := "cyborg-manage host show " + e.Host + " lists its servers; first evacuate, shelve or delete them, so that they lose their NVMe drives " +
+		"and local disks; only a running agent erases those drives, and this command does not; for any other holder, run cyborg-manage audit"
+	if e.isOrphan { // the host's other servers are not in the way
+		advice = "run cyborg-manage audit, and follow its findings for the servers that have this allocation"
+	}
 	return fmt.Sprintf("cannot forget host %s, it still has: %s; %s", e.Host, strings.Join(e.Holds, "; "), advice)
 }
 
@@ -250,7 +259,7 @@ func (f Forgetter) deleteOrphanProviders(ctx context.Context, plan reconcile.Pla
 		var used *reconcile.InUseError
 		switch {
 		case errors.As(err, &used):
-			failed = errors.Join(failed, &HeldError{Host: plan.Host, Holds: []string{"an allocation of provider " + p.Deployable}})
+			failed = errors.Join(failed, newHeldOrphanError(plan.Host, p.Deployable))
 		case err != nil:
 			failed = errors.Join(failed, fmt.Errorf("provider %s: %w", p.Deployable, err))
 		default:

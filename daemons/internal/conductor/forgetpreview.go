@@ -54,7 +54,7 @@ func (f Forgetter) previewOrphans(ctx context.Context, plan reconcile.Plan) (out
 		case err != nil:
 			return out, err
 		case isUsed:
-			failed = errors.Join(failed, &HeldError{Host: plan.Host, Holds: []string{"an allocation of provider " + p.Deployable}})
+			failed = errors.Join(failed, newHeldOrphanError(plan.Host, p.Deployable))
 		default:
 			out.Providers = append(out.Providers, p.Deployable)
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // runWithFault runs a command whose database statements fail if they contain the text. The command must fail.
@@ -47,6 +49,21 @@ func TestForgetThatFailsHalfwayAuditsItsPlanAndItsFailure(t *testing.T) {
 		c.runWithFault("host forget cn1", "DELETE FROM go_cyborg_hosts")
 		c.run("audit-log", 0, "removing 1 devices")
 		c.run("audit-log", 0, "failed: ")
+	})
+}
+
+func TestRefusedForgetOfAnOrphanLeavesTheHostsServersAlone(t *testing.T) {
+	withCloud(t, func(c cloud) {
+		c.report(1)
+		c.boot(0)
+		c.addUnknownProvider(c.host.Root)
+		allocations := map[string]map[string]int{reconcile.ProviderUUID("lost"): {"FPGA": 1}}
+		c.Must(c.Placement.PutAllocations("other", nil, memory.Consumer{Project: "p", User: "u", Allocations: allocations}))
+		if out := c.run("host forget cn1 --orphans", 1, "run cyborg-manage audit"); strings.Contains(out, "shelve") {
+			c.Errorf("the refusal advises removing the host's servers:\n%s", out)
+		}
+		c.Must(c.Placement.DeleteAllocations("other"))
+		c.run("host forget cn1 --orphans", 0, "removed provider lost")
 	})
 }
 

@@ -80,7 +80,11 @@ func (a auditTrail) write(r forcedRecord) error {
 	if err := statedir.AppendJSON(a.file, r); err != nil {
 		return err
 	}
-	a.log.Warn("operator marked a device clean", "outcome", r.Outcome, "error", r.Reason, "assurance", r.Assurance, "user", r.User,
+	log := a.log
+	if r.Reason != "" { // an empty one would look as if the operator's --reason had been lost
+		log = log.With("reason", r.Reason)
+	}
+	log.Warn("operator marked a device clean", "outcome", r.Outcome, "assurance", r.Assurance, "user", r.User,
 		"sudo_user", r.SudoUser, "device", r.Device, "host", r.Host, "address", r.Address, "serial", r.Serial, "record", a.file)
 	return nil
 }
