@@ -34,7 +34,7 @@ import (
 func newInteropCloud(t *testing.T, client *placement.Client, addRoot func(string)) *cloud {
 	c := &cloud{Cloud: &testcloud.Cloud{T: t, Nova: testcloud.NewNova()}, cards: map[string][]card{}, addRoot: addRoot}
 	file := filepath.Join(t.TempDir(), "cyborg.sqlite")
-	cfg, err := config.FromText(config.Facts{Hostname: "controller"}, "")
+	cfg, err := config.FromText(config.Facts{Hostname: "controller"}, "[upgrade_levels]\nagent = 1.1\n") // the hosts have drives
 	c.Must(err)
 	limits, err := messaging.Limits(cfg)
 	c.Must(err)
