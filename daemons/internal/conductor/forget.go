@@ -52,7 +52,7 @@ func newHeldOrphanError(host, provider string) *HeldError {
 }
 
 func (e *HeldError) Error() string {
-	advice := "cyborg-manage host show " + e.Host + " lists its servers; first evacuate, shelve or delete them, so that they lose their NVMe drives " +
+	advice := "cyborg-manage host show " + e.Host + " lists its servers; first evacuate, shelve or delete them, which costs them their NVMe drives " +
 		"and local disks; only a running agent erases those drives, and this command does not; for any other holder, run cyborg-manage audit"
 	if e.isOrphan { // the host's other servers are not in the way
 		advice = "run cyborg-manage audit, and follow its findings for the servers that have this allocation"
