@@ -257,6 +257,21 @@ func checkRefusals(sh shell) {
 	}
 }
 
+// runReadmeCommand repeats the check of the repaired host, because a report that overlaps the repair can list the old problem
+// until the next report.
+func (sh shell) runReadmeCommand(args []string) (output string) {
+	sh.Helper()
+	isFinalCheck := slices.Contains(args, "health") && slices.Contains(args, "--host")
+	if !isFinalCheck {
+		return sh.runWithoutWarning(args)
+	}
+	sh.await("the end of the host's problems", func() bool {
+		output = sh.runWithoutWarning(args)
+		return strings.HasPrefix(output, "No problem")
+	})
+	return output
+}
+
 func TestReadmeRepairsAServerOfTheSimulatedFleet(t *testing.T) {
 	t.Parallel()
 	sh := openShell(t)
@@ -273,6 +288,6 @@ func TestReadmeRepairsAServerOfTheSimulatedFleet(t *testing.T) {
 			t.Errorf("%s: want %q in:\n%s", line, want, output)
 		}
 	}
-	manual.Open(t, "../../README.md", sh.runWithoutWarning, "Repair a server of the simulated fleet").RunRest()
+	manual.Open(t, "../../README.md", sh.runReadmeCommand, "Repair a server of the simulated fleet").RunRest()
 	checkRefusals(sh)
 }
