@@ -134,8 +134,21 @@ func (m *model) confirm(_ fleet.Problem, fact remedy.Condition) bool {
 	return fact == remedy.GuestIsUnwanted || fact == remedy.DifferenceIsUnexplained
 }
 
-func (m *model) planTask(_ fleet.Problem, task remedy.Task) func() {
+// isOfFailedBinds reports whether a problem counts failed binds. Such a problem outlasts the outage that caused them.
+func isOfFailedBinds(p fleet.Problem) bool {
+	return p.Code == fleet.CodeBindsFail || p.Code == fleet.CodeHostBindsFail
+}
+
+// awaitEndOfFailedBinds waits for the hour that the remedy names.
+func (m *model) awaitEndOfFailedBinds() {
+	m.hasAwaitedFailedBinds = true
+	m.Pass(time.Hour)
+}
+
+func (m *model) planTask(p fleet.Problem, task remedy.Task) func() {
 	switch {
+	case isOfFailedBinds(p): // endOutages has removed the cause
+		return m.awaitEndOfFailedBinds
 	case task == remedy.RemoveGuest && len(m.strays) > 0:
 		return func() {
 			for len(m.strays) > 0 {
@@ -248,6 +261,9 @@ func (m *model) returnToService() {
 			m.toggleDevice(device)
 		}
 	}
+	if slices.ContainsFunc(m.ListProblems(), isOfFailedBinds) { // the failures of a disabled device or drained host count again
+		m.awaitEndOfFailedBinds()
+	}
 }
 
 // checkRepaired checks that no problem remains, and that every healthy device is used, free or a relative of a used one.
@@ -279,4 +295,20 @@ func (m *model) checkDriveData() {
 func TestRetiredDriveDisablesNoCardAtItsFormerAddress(t *testing.T) {
 	const seed = 58
 	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
+}
+
+// In these runs an outage fails the binds of three servers.
+func TestProblemOfFailedBindsEndsAfterItsOutage(t *testing.T) {
+	t.Parallel()
+	for name, seed := range map[string]uint64{"agent, hidden until the return to service": 200, "agent": 580, "Placement": 963} {
+		t.Run(name, func(t *testing.T) {
+			testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) {
+				m := newModel(c, seed)
+				m.run()
+				if !m.hasAwaitedFailedBinds {
+					m.Error("the run had no problem of failed binds; choose another seed")
+				}
+			})
+		})
+	}
 }

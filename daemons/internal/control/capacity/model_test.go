@@ -68,6 +68,8 @@ type model struct {
 	units      map[string]int // of each device that is not retired
 	failure    *failure
 	retired    []string // cards
+
+	hasAwaitedFailedBinds bool
 }
 
 // guest is a server that Nova knows, with the unit that it was scheduled to.
