@@ -134,20 +134,26 @@ func (m *model) confirm(_ fleet.Problem, fact remedy.Condition) bool {
 	return fact == remedy.GuestIsUnwanted || fact == remedy.DifferenceIsUnexplained
 }
 
-// isOfFailedBinds reports whether a problem counts failed binds. Such a problem outlasts the outage that caused them.
-func isOfFailedBinds(p fleet.Problem) bool {
+// isBindFailureProblem reports whether a problem counts failed binds. Such a problem outlasts the outage that caused them.
+func isBindFailureProblem(p fleet.Problem) bool {
 	return p.Code == fleet.CodeBindsFail || p.Code == fleet.CodeHostBindsFail
 }
 
-// awaitEndOfFailedBinds waits for the hour that the remedy names.
+// awaitEndOfFailedBinds checks that such a problem is justified, and that it ends after the hour that its remedy names.
 func (m *model) awaitEndOfFailedBinds() {
+	if m.failedBinds < 3 {
+		m.Errorf("a problem counts failed binds after only %d have failed", m.failedBinds)
+	}
 	m.hasAwaitedFailedBinds = true
 	m.Pass(time.Hour)
+	if slices.ContainsFunc(m.ListProblems(), isBindFailureProblem) {
+		m.Error("a problem of failed binds remains after an hour without a failure")
+	}
 }
 
 func (m *model) planTask(p fleet.Problem, task remedy.Task) func() {
 	switch {
-	case isOfFailedBinds(p): // endOutages has removed the cause
+	case isBindFailureProblem(p): // endOutages has removed the cause
 		return m.awaitEndOfFailedBinds
 	case task == remedy.RemoveGuest && len(m.strays) > 0:
 		return func() {
@@ -261,15 +267,17 @@ func (m *model) returnToService() {
 			m.toggleDevice(device)
 		}
 	}
-	if slices.ContainsFunc(m.ListProblems(), isOfFailedBinds) { // the failures of a disabled device or drained host count again
-		m.awaitEndOfFailedBinds()
-	}
 }
 
 // checkRepaired checks that no problem remains, and that every healthy device is used, free or a relative of a used one.
+//
+// Only a problem of failed binds may take longer to end, because those of a device count again once it is back in service.
 func (m *model) checkRepaired() {
-	for _, p := range m.ListProblems() {
-		m.Errorf("%s at %s remains: %s", p.Code, p.Address, p.Detail)
+	problems := m.ListProblems()
+	for _, p := range problems {
+		if !isBindFailureProblem(p) {
+			m.Errorf("%s at %s remains: %s", p.Code, p.Address, p.Detail)
+		}
 	}
 	isUsed := func(device string) bool { return m.countOccupied(device) > 0 }
 	for _, device := range m.listHealthy() {
@@ -279,6 +287,9 @@ func (m *model) checkRepaired() {
 		}
 	}
 	m.checkQuiet()
+	if slices.ContainsFunc(problems, isBindFailureProblem) {
+		m.awaitEndOfFailedBinds()
+	}
 }
 
 // checkDriveData checks that a server keeps the data on its healthy drive.
@@ -298,7 +309,7 @@ func TestRetiredDriveDisablesNoCardAtItsFormerAddress(t *testing.T) {
 }
 
 // In these runs an outage fails the binds of three servers.
-func TestProblemOfFailedBindsEndsAfterItsOutage(t *testing.T) {
+func TestProblemOfFailedBindsEndsAnHourAfterTheLastFailure(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{"agent, hidden until the return to service": 200, "agent": 580, "Placement": 963} {
 		t.Run(name, func(t *testing.T) {

@@ -69,6 +69,7 @@ type model struct {
 	failure    *failure
 	retired    []string // cards
 
+	failedBinds           int
 	hasAwaitedFailedBinds bool
 }
 
@@ -259,6 +260,7 @@ func (m *model) bootGuests() {
 	binds.Wait()
 	for i, g := range scheduled {
 		if failures[i] != nil {
+			m.failedBinds++
 			m.deleteGuest(g)
 			continue
 		}
