@@ -257,8 +257,8 @@ func checkRefusals(sh shell) {
 	}
 }
 
-// runReadmeCommand repeats the check of the repaired host, because a report that overlaps the repair can list the old problem
-// until the next report.
+// runReadmeCommand runs a command once. It repeats only the check of the repaired host, because a report that overlaps the
+// repair can list the old problem until the next report.
 func (sh shell) runReadmeCommand(args []string) (output string) {
 	sh.Helper()
 	isFinalCheck := slices.Contains(args, "health") && slices.Contains(args, "--host")
