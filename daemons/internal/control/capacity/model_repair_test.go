@@ -271,7 +271,7 @@ func (m *model) returnToService() {
 
 // checkRepaired checks that no problem remains, and that every healthy device is used, free or a relative of a used one.
 //
-// Only a problem of failed binds may take longer to end, because those of a device count again once it is back in service.
+// Only a problem of failed binds may take longer to end, because a device's failures count again once it is back in service.
 func (m *model) checkRepaired() {
 	problems := m.ListProblems()
 	for _, p := range problems {
