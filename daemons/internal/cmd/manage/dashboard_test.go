@@ -20,7 +20,7 @@ func TestDashboardServesAHostUntilItIsStopped(t *testing.T) {
 		exited := make(chan int, 1)
 		go func() {
 			defer stdout.Close()
-			args := []string{"dashboard", "--listen", "127.0.0.1:0", "--config-file", c.ConfigFile}
+			args := c.AddConfigFlags(c.ConfigFile, "dashboard", "--listen", "127.0.0.1:0")
 			exited <- c.Tool().Main(ctx, service.Invocation{Args: args, Hostname: "operator", Stdout: stdout, Stderr: c.Output()})
 		}()
 		defer func() {

@@ -119,7 +119,7 @@ func runViews(c *testcloud.Cloud, commands []string) (statements, requests int) 
 	}
 	for _, command := range commands {
 		var out strings.Builder
-		args := append(strings.Fields(command), "--config-file", c.ConfigFile)
+		args := c.AddConfigFlags(c.ConfigFile, strings.Fields(command)...)
 		if code := tool.Main(c.Context(), service.Invocation{Args: args, Hostname: "operator", Stdout: &out, Stderr: &out}); code != 0 {
 			c.Fatalf("%s: exit code %d:\n%s", command, code, &out)
 		}

@@ -29,7 +29,7 @@ func (w *world) countStatements(args ...string) (statements int, stdout string) 
 	}
 	var out strings.Builder
 	tool.Main(w.Context(), service.Invocation{
-		Args: append([]string{"--config-file", w.ConfigFile}, args...), Hostname: "operator", Stdout: &out, Stderr: io.Discard,
+		Args: w.AddConfigFlags(w.ConfigFile, args...), Hostname: "operator", Stdout: &out, Stderr: io.Discard,
 	})
 	return statements, out.String()
 }

@@ -132,6 +132,7 @@ func newCloud(t *testing.T, o Options) *Cloud {
 	c.baseConfig = selectBaseConfig(t, o)
 	c.ConfigFile = filepath.Join(c.Dir, "cyborg.conf")
 	c.Must(os.WriteFile(c.ConfigFile, []byte(c.formatConfig()), 0o600))
+	c.Must(os.Mkdir(c.locateEmptyConfigDir(), 0o700))
 	if o.DatabaseURL == "" {
 		c.createDatabase()
 	} else {
@@ -238,3 +239,5 @@ func (*Cloud) Pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
+
+func (c *Cloud) locateEmptyConfigDir() string { return filepath.Join(c.Dir, "empty.conf.d") }

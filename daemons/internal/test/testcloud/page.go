@@ -42,7 +42,7 @@ func (c *Cloud) manageOnTerminal(args []string) string {
 	c.Helper()
 	var output strings.Builder
 	code := c.Tool().Main(c.Context(), service.Invocation{
-		Args: append([]string{"--config-file", c.ConfigFile}, args...), Hostname: "operator", Stdout: &output, Stderr: &output,
+		Args: c.AddConfigFlags(c.ConfigFile, args...), Hostname: "operator", Stdout: &output, Stderr: &output,
 	})
 	if code != 0 && code != exitProblems {
 		c.Fatalf("cyborg-manage %s exits with %d:\n%s", strings.Join(args, " "), code, &output)

@@ -220,11 +220,16 @@ func (c *Cloud) Tool() manage.Tool {
 	}
 }
 
+// AddConfigFlags returns a command line that reads one file, and not the cyborg.conf.d of the machine that runs the test.
+func (c *Cloud) AddConfigFlags(file string, args ...string) []string {
+	return append([]string{"--config-file", file, "--config-dir", c.locateEmptyConfigDir()}, args...)
+}
+
 // Manage runs cyborg-manage.
 func (c *Cloud) Manage(args ...string) Output {
 	var stdout, stderr bytes.Buffer
 	code := c.Tool().Main(c.Context(), service.Invocation{
-		Args: append([]string{"--config-file", c.ConfigFile}, args...), Hostname: "operator", Stdout: &stdout, Stderr: &stderr,
+		Args: c.AddConfigFlags(c.ConfigFile, args...), Hostname: "operator", Stdout: &stdout, Stderr: &stderr,
 	})
 	return Output{code, stdout.String(), stderr.String()}
 }

@@ -45,7 +45,7 @@ func (h *Host) runProgram(sysfs string, args ...string) Output {
 	var output strings.Builder
 	daemon := agentcmd.Daemon{Sysfs: sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, OpenBus: c.Tool().OpenBus}
 	daemon.Custom = h.Hardware.Drivers
-	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &output, Stderr: &output}
+	v := service.Invocation{Args: c.AddConfigFlags(file, args...), Hostname: h.Name, Stdout: &output, Stderr: &output}
 	code := daemon.Main(c.Context(), v)
 	return Output{Code: code, Stdout: output.String()}
 }
