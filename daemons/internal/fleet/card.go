@@ -75,6 +75,7 @@ func (r *Reader) Card(ctx context.Context, q CardQuery) (*CardDetails, error) {
 	v := s.buildCard(at, scope)
 	if s.servers = r.lookUpServers(ctx, &Host{Devices: v.Devices, Problems: v.Problems}); len(s.servers) > 0 {
 		v = s.buildCard(at, scope)
+		r.addSpares(ctx, v.Problems, v.Devices)
 	}
 	history, err := r.readCardHistory(ctx, at, scope)
 	if err != nil {
@@ -228,7 +229,8 @@ func (v *CardDetails) addServers(d Device) {
 // listRestrictions returns the reasons of a device that are not problems.
 func (h *Host) listRestrictions(d Device) (restrictions []Problem) {
 	for _, reason := range d.Reasons {
-		if !slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.IsSameReason(reason) }) {
+		isProblem := reason.Code == CodeStale || slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.IsSameReason(reason) })
+		if !isProblem {
 			restrictions = append(restrictions, Problem{Host: h.Name, Address: d.Address, Reason: reason})
 		}
 	}

@@ -66,6 +66,19 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 	if h.ProtectionsOff, err = r.readProtectionsOff(ctx, &h.Host); err != nil {
 		return nil, err
 	}
+	r.addLiveState(ctx, s, h)
+	if len(s.servers) > 0 && h.hasPlacementAnswer() {
+		r.addSpares(ctx, h.Problems, h.Devices)
+	}
+	return h, nil
+}
+
+func (h *HostDetails) hasPlacementAnswer() bool {
+	return !slices.ContainsFunc(h.Missing, func(g Gap) bool { return g.Source == "Placement" })
+}
+
+// addLiveState adds the answers of Placement and the agent, and the problems that they show.
+func (r *Reader) addLiveState(ctx context.Context, s *snapshot, h *HostDetails) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Timeout, defaultTimeout))
 	defer cancel()
 	var placementErr error
@@ -83,7 +96,6 @@ func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
 	s.addDrives(h, drives)
 	s.addMismatches(h)
 	s.diagnose(&h.Host, s.OnlyHost())
-	return h, nil
 }
 
 func (r *Reader) addInventories(ctx context.Context, devices []Device) error {

@@ -26,6 +26,8 @@ type Reader struct {
 	Agents    Agents
 	// Nova lets the remedies of [Reader.Host] fit the state of the servers.
 	Nova instances.Nova
+	// FindSpares lets remedies say whether a host has a spare.
+	FindSpares SpareFinder
 	// PlacementErr and AgentsErr say why the corresponding client is nil.
 	PlacementErr, AgentsErr error
 	// PCIIDs provides the names of models that are stored as PCI IDs.
@@ -141,7 +143,7 @@ func (s *snapshot) buildHost(h *store.Host) Host {
 		return cmp.Or(strings.Compare(a.Address, b.Address), strings.Compare(a.UUID, b.UUID))
 	})
 	if host.Stale {
-		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: staleReason(host.Name)})
+		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: s.findSite(h, "").describeStaleHost()})
 	}
 	if host.Overdue {
 		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: overdueReason()})

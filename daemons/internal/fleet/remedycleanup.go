@@ -89,6 +89,9 @@ func (s site) adviseOnKeptData(cause waitCause) (ways remedy.Ways) {
 		ways = remedy.Only(remedy.Do(remedy.AwaitNova, "wait until Nova has finished its operation on the server"))
 	}
 	if cause.isAnyOf(erasepolicy.WaitForDeletion) {
+		if s.isDrive() {
+			ways = append(ways, s.adviseReturningData(server))
+		}
 		retirement := s.adviseRetirement(removeDevice())
 		retirement.If = remedy.DeviceIsUnwanted
 		ways = append(ways, retirement)
@@ -109,6 +112,20 @@ func (s site) adviseOnKeptData(cause waitCause) (ways remedy.Ways) {
 		deletion.Warning += ", and erases any NVMe drives of the server"
 	}
 	return append(ways, discard.WithWarning("this erases the data of server "+server+" on this device"), deletion)
+}
+
+// adviseReturningData returns the way that gives the data of a replaced drive back. The deletion of the server would start the erase.
+func (s site) adviseReturningData(server string) remedy.Way {
+	const task = `copy the drive on its host without mounting it, and give the copy to the server's owner ` +
+		`(see "Return the data of a replaced drive" in the manual)`
+	way := remedy.NewWay(remedy.Always,
+		actOnServers([]string{server}, "lock").WithNote("to keep the owner from deleting the server meanwhile"),
+		remedy.Do(remedy.ReturnData, task),
+		actOnServers([]string{server}, "unlock").WithNote("once the owner has checked the copy"),
+		s.actOnDevice("clean", "--discard-data", "--reason", "data-returned").WithNote("to erase the drive"),
+	)
+	way.Note = "you can return the drive's data while the server keeps running"
+	return way.WithWarning("the last step erases the drive")
 }
 
 // adviseOnDrive returns the remedy for what an agent says about a drive.

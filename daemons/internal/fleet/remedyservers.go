@@ -78,7 +78,7 @@ func (s site) adviseReplacement() remedy.Ways {
 	var steps []remedy.Step
 	isStopped := func(id string) bool { return s.servers[id].Status == "SHUTOFF" || s.servers[id].Status == "ERROR" }
 	if running := slices.DeleteFunc(slices.Clone(holders), isStopped); len(running) > 0 {
-		steps = append(steps, actOnServers(running, "stop").WithNote("if it is running"))
+		steps = append(steps, actOnServers(running, "stop").WithNote("if the server is running"))
 	}
 	replace := s.actOnDevice("replace")
 	if s.isDrive() {
@@ -90,15 +90,31 @@ func (s site) adviseReplacement() remedy.Ways {
 	case s.hasNewCard():
 		replace = replace.WithNote("to give the server an unused device, or else the new card after its cleanup")
 	default:
-		const fit = "if the host has no unused device of this kind, fit one (not in another missing device's slot) and wait for the agent's report"
-		steps = append(steps, remedy.Do(remedy.ProvideSpare, fit))
+		steps = append(steps, remedy.Do(remedy.ProvideSpare, "if no spare is left, "+fitSpareTask))
 		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
 	}
 	steps = append(steps, replace)
 	for _, id := range holders { // unlike a start, a hard reboot also works in ERROR; it takes one server
 		steps = append(steps, actOnServers([]string{id}, "reboot", "--hard"))
 	}
-	return remedy.Only(steps...)
+	way := remedy.NewWay(remedy.Always, steps...)
+	if !isUnfinished {
+		way = s.askForSpare(way)
+	}
+	return remedy.Ways{way}
+}
+
+// askForSpare marks a way for [Reader.AddSpares], because the database alone does not show whether a device can be a spare.
+func (s site) askForSpare(way remedy.Way) remedy.Way {
+	way.Spare = remedy.SpareUnknown
+	way.Note = unknownSpareNote
+	if s.hasNewCard() {
+		way.Note = "new hardware is in the device's place"
+	}
+	for _, d := range s.devices {
+		way.Replaces = append(way.Replaces, d.UUID)
+	}
+	return way
 }
 
 // hasNewCard reports whether a new card is in place, and only lacks its cleanup or a set of its own.
@@ -159,6 +175,30 @@ func (s site) adviseDeletion(servers []string) remedy.Way {
 		Warning:        "this cannot be undone",
 		ErasesDrivesOf: s.selectDriveOwners(servers),
 	}
+}
+
+// describeStaleHost adds the evacuations without which a host that has servers cannot be forgotten.
+func (s site) describeStaleHost() Reason {
+	r := staleReason(s.name)
+	withPorts := s.listServers(s.host.Devices, mayServePort) // Nova refuses to evacuate them
+	var steps []remedy.Step
+	for _, id := range s.listServers(s.host.Devices, isAnyHandle) {
+		if !slices.Contains(withPorts, id) {
+			steps = append(steps, actOnServers([]string{id}, "evacuate"))
+		}
+	}
+	if len(steps) == 0 {
+		return r
+	}
+	steps[0].Text = "once it is switched off"
+	forget := remedy.Manage("host", "forget", s.name).WithNote("once no server has its devices and you have deleted its compute service in Nova")
+	for i, way := range r.Ways {
+		if way.If == remedy.HostIsGone {
+			r.Ways[i].Steps = slices.Concat(steps, []remedy.Step{forget})
+			r.Ways[i].Warning = "its servers lose the data on their NVMe drives and local disks, and " + way.Warning
+		}
+	}
+	return newReason(r.Code, r.Detail, r.Ways)
 }
 
 // adviseAudit is for causes that only a comparison with Placement and Nova shows.

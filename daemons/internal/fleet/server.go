@@ -98,6 +98,9 @@ func (r *Reader) Server(ctx context.Context, q ServerQuery) (*ServerDetails, err
 		return nil, err
 	}
 	v.Start = r.checkStart(ctx, q, v, requests, answer)
+	if answer.err == nil && !v.Start.IsProvisional {
+		r.addSpares(ctx, v.Problems, nil)
+	}
 	return v, nil
 }
 

@@ -43,7 +43,9 @@ func describeWait(text string) string {
 	if !strings.HasPrefix(text, phrase.EraseIsWaiting) {
 		return "the erase is delayed: " + text
 	}
-	if parseWait(text).isAnyOf(erasepolicy.WaitForIdentity, erasepolicy.WaitForInspection) { // their advice only refers to that remedy
+	cause := parseWait(text)
+	refersToRemedy := cause.isAnyOf(erasepolicy.WaitForIdentity, erasepolicy.WaitForInspection)
+	if refersToRemedy || cause.allowsDiscarding() { // the remedy has those commands, in a safe order and with their warnings
 		text = erasepolicy.OmitRemedy(text)
 	}
 	return "the " + text

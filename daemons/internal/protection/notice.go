@@ -61,7 +61,7 @@ func (c Code) describe() (consequence, remedy string) {
 	const (
 		wrongDevice = "after a change of PCI addresses, a server can start with another's device"
 		noEvidence  = wrongDevice + "; unusable cards and those of guests without ARQs stay schedulable"
-		upgrade     = "upgrade the conductors, run cyborg-dbsync upgrade and raise [upgrade_levels] conductor"
+		upgrade     = "upgrade the conductors, run `cyborg-dbsync upgrade` and raise [upgrade_levels] conductor"
 	)
 	switch c {
 	case NoInspection:

@@ -19,6 +19,11 @@ type Way struct {
 	Warning string `json:"warning,omitempty"`
 	// ErasesDrivesOf lists the servers that lose the data on their NVMe drives.
 	ErasesDrivesOf []string `json:"erases_drives_of,omitempty"`
+	// Note states a fact that the operator needs before the first step.
+	Note string `json:"note,omitempty"`
+	// Spare and Replaces are set if the steps give servers other devices. Replaces holds the UUIDs of the failed ones.
+	Spare    SpareState `json:"spare,omitempty"`
+	Replaces []string   `json:"-"`
 }
 
 // Step is work by hand, a command, or a command whose output directs the work.
@@ -75,45 +80,53 @@ func (ways Ways) HasCommand(words ...string) bool {
 	return slices.ContainsFunc(ways, func(w Way) bool { return slices.ContainsFunc(w.Steps, isMatch) })
 }
 
-// String puts the command in backquotes, in a form that is safe to paste into a shell.
-func (s Step) String() string {
-	if len(s.Command) == 0 {
-		return s.Text
-	}
+// CommandLine returns the command in a form that is safe to paste into a shell.
+func (s Step) CommandLine() string {
 	words := make([]string, len(s.Command))
 	for i, word := range s.Command {
 		words[i] = shellword.Quote(word)
 	}
-	text := strings.TrimSpace("run `" + strings.Join(words, " ") + "` " + s.Text)
+	return strings.Join(words, " ")
+}
+
+const ifProblemRemains = "if the device still has a problem"
+
+// String puts the command in backquotes.
+func (s Step) String() string {
+	if len(s.Command) == 0 {
+		return s.Text
+	}
+	text := strings.TrimSpace("run `" + s.CommandLine() + "` " + s.Text)
 	if s.MayBeNeedless {
-		text = "if the device still has a problem, " + text
+		text = ifProblemRemains + ", " + text
 	}
 	return text
 }
 
-func (w Way) String() string { return strings.Join(w.Lines(), " ") }
-
-// Lines returns the text of the way, with one line for each step.
-func (w Way) Lines() []string {
-	var lines []string
-	var text string
-	if w.If != Always {
-		text = "if " + string(w.If) + ", "
-	}
+// String returns one line, for JSON and logs. Views use [Way.Blocks].
+func (w Way) String() string {
+	steps := make([]string, len(w.Steps))
 	for i, step := range w.Steps {
-		if i > 0 {
-			lines = append(lines, text+",")
-			text = "then "
-		}
-		text += step.String()
+		steps[i] = step.String()
+	}
+	text := strings.Join(steps, ", then ")
+	if w.If != Always {
+		text = "if " + string(w.If) + ", " + text
+	}
+	if w.Note != "" {
+		text = w.Note + ": " + text
 	}
 	if w.Warning != "" {
 		text += " (" + w.Warning + ")"
 	}
 	if len(w.ErasesDrivesOf) > 0 {
-		text += "; this erases the NVMe drives of server " + strings.Join(w.ErasesDrivesOf, " and ")
+		text += "; " + w.describeErasure()
 	}
-	return append(lines, text)
+	return text
+}
+
+func (w Way) describeErasure() string {
+	return "this erases the NVMe drives of server " + strings.Join(w.ErasesDrivesOf, " and ")
 }
 
 func (ways Ways) String() string {

@@ -28,9 +28,22 @@ const (
 	RemoveCause    Task = "remove_cause"    // act on the cause that the problem or a log names
 	AdoptDrive     Task = "adopt_drive"     // follow the instruction of a custom agent for erasing a drive that holds data
 	RemoveGuest    Task = "remove_guest"    // remove a guest's libvirt definition
+	ReturnData     Task = "return_data"     // copy a drive, and give the copy to the owner of its server
 	AwaitHolders   Task = "await_holders"   // let the servers run until their owners end them
 	AwaitNova      Task = "await_nova"      // let Nova finish an operation on a server
 	FollowAudit    Task = "follow_audit"    // run the commands that the step's audit prints
+)
+
+// SpareState says whether a host has devices to give in place of failed ones.
+type SpareState string
+
+// The values of [SpareState].
+const (
+	SpareUnknown     SpareState = "unknown"
+	SpareAvailable   SpareState = "available"
+	SpareTooFew      SpareState = "too_few"      // not for all failed devices of the host
+	SpareNewHardware SpareState = "new_hardware" // none, but the failed device's place has new hardware
+	SpareNone        SpareState = "none"
 )
 
 // Condition is a fact that only the operator can confirm. It completes a sentence that begins with "if".

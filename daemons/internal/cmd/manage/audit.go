@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
@@ -49,7 +48,7 @@ func (s *session) runAudit(ctx context.Context) error {
 		return err
 	}
 	if s.Format() != "json" {
-		writeAuditReport(s.Stdout, report)
+		fmt.Fprint(s.Stdout, formatAuditReport(s.newSheet(), report))
 	} else if err := cli.WriteJSON(s.Stdout, report); err != nil {
 		return err
 	}
@@ -75,24 +74,24 @@ func (s *session) newAuditConfig(settle time.Duration) audit.Config {
 	return cfg
 }
 
-func writeAuditReport(w io.Writer, report audit.Report) {
-	writeFindings(w, "finding", report.Findings)
-	writeFindings(w, "note", report.Notes)
+func formatAuditReport(text *sheet, report audit.Report) string {
+	text.addFindings("finding", report.Findings)
+	text.addFindings("note", report.Notes)
 	for _, check := range report.Skipped {
-		fmt.Fprintln(w, "skipped:", cli.Printable(check))
+		text.addWrapped("skipped: ", "  ", check)
 	}
 	for _, failure := range report.Missing {
-		fmt.Fprintln(w, "incomplete:", cli.Printable(failure))
+		text.addWrapped("incomplete: ", "  ", failure)
 	}
-	fmt.Fprintf(w, "hosts: %d, findings: %d, notes: %d\n", report.Hosts, len(report.Findings), len(report.Notes))
+	fmt.Fprintf(text, "hosts: %d, findings: %d, notes: %d\n", report.Hosts, len(report.Findings), len(report.Notes))
+	return text.String()
 }
 
-func writeFindings(w io.Writer, label string, findings []audit.Finding) {
+func (s *sheet) addFindings(label string, findings []audit.Finding) {
 	for _, f := range findings {
-		fmt.Fprintf(w, "%s %s on %s: %s\n  %s\n  %s\n", label, f.Class, cli.Printable(f.Host), cli.Printable(f.Subject), cli.Printable(f.Detail), f.Remedy)
-		for _, command := range f.Commands {
-			fmt.Fprintln(w, "    "+cli.Printable(command))
-		}
-		fmt.Fprintln(w)
+		s.addWrapped("", "    ", fmt.Sprintf("%s %s on %s: %s", label, f.Class, f.Host, f.Subject))
+		s.addWrapped("  ", "  ", f.Detail)
+		s.addCommands("  ", f.Remedy, f.Commands...)
+		fmt.Fprintln(s)
 	}
 }

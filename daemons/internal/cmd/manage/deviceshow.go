@@ -54,7 +54,7 @@ func (s *session) showDevice(ctx context.Context) error {
 		return cli.WriteJSON(s.Stdout, v)
 	}
 	defer s.warnOfNovaCommands(v.Problems)
-	_, err = fmt.Fprint(s.Stdout, v.formatText())
+	_, err = fmt.Fprint(s.Stdout, v.formatText(s.newSheet()))
 	return err
 }
 
@@ -95,22 +95,21 @@ func (v cardView) listDisplayedIDs() (servers, projects []string) {
 	return servers, projects
 }
 
-func (v cardView) formatText() string {
-	var text sheet
+func (v cardView) formatText(text *sheet) string {
 	text.addField("Host", v.Host)
 	text.addField("Card", v.describeCards()...)
 	text.addField("Note", v.CardCaveat)
 	if v.Parent != "" {
 		showCard := remedy.Manage("device", "show", v.Host, v.Parent).WithNote("for the whole card")
-		text.addField("VF", v.Address+"; "+showCard.String())
+		text.addBlocks("VF:      ", remedy.SplitProse(v.Address+"; "+showCard.String()))
 	}
 	text.addField("State", v.describeStates()...)
 	text.addField("Servers", v.describeServers()...)
-	text.WriteString(formatReasons("Problems", v.Problems))
-	text.WriteString(formatReasons("Unschedulable", v.Restrictions))
-	v.addTimeline(&text, "History (UTC):", v.Timeline)
+	text.addReasons("Problems", v.Problems)
+	text.addReasons("Unschedulable", v.Restrictions)
+	v.addTimeline(text, "History (UTC):", v.Timeline)
 	for _, p := range v.Predecessors {
-		v.addTimeline(&text, "Earlier at "+describeCard(p.Card)+":", p.Timeline)
+		v.addTimeline(text, "Earlier at "+describeCard(p.Card)+":", p.Timeline)
 	}
 	return text.String()
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/repair"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 )
 
@@ -20,7 +22,18 @@ func (s *session) newFleetReader(ctx context.Context) *fleet.Reader {
 	if s.cloud.Nova != nil {
 		r.Nova = s.cloud.Nova
 	}
+	if r.Nova != nil && r.Placement != nil {
+		r.FindSpares = s.findSpares
+	}
 	return r
+}
+
+// findSpares has its own link to the agents, because a link gives up on a silent agent for good, and a dashboard runs for long.
+func (s *session) findSpares(ctx context.Context, host string, devices []string) ([]repair.Prospect, error) {
+	agents := s.newAgentLink(ctx)
+	defer agents.close()
+	cloud := instances.Cloud{Nova: s.cloud.Nova, Placement: s.cloud.Placement}
+	return repair.Restorer{Store: s.store, Cloud: cloud, AskHost: agents.askHost}.FindSpares(ctx, host, devices)
 }
 
 func (s *session) newDatabaseReader() *fleet.Reader {

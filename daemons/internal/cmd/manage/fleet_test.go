@@ -16,7 +16,7 @@ func TestFleetCommandsShowDevicesAndRejectBadArguments(t *testing.T) {
 		drive := c.addFailedDrive(2).UUID
 		c.run("host list --problems", 0, "erase_failed")
 		c.run("host list --json", 0, `"device_count": 3`)
-		c.run("host show cn1", 0, "`cyborg-manage device clean "+drive+"`")
+		c.run("host show cn1", 0, " cyborg-manage device clean "+drive)
 		c.run("host show cn1", 0, "transport_url is missing")
 		c.run("host show cn1 --json", 0, `"reserved": 0`)
 		c.run("device list --unschedulable -o wide", 0, drive)

@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 
@@ -39,6 +40,8 @@ type healthReport struct {
 	omitted map[fleet.Code]int // the number of other groups
 }
 
+const checkAPICommand = "openstack accelerator device list"
+
 func (s *session) showHealth(ctx context.Context) error {
 	o, err := s.readOverview(ctx)
 	if err != nil {
@@ -48,8 +51,9 @@ func (s *session) showHealth(ctx context.Context) error {
 		o.Hosts = slices.DeleteFunc(o.Hosts, func(h fleet.Host) bool { return !strings.EqualFold(h.Name, name) })
 	}
 	r := healthReport{Hosts: len(o.Hosts), Problems: append([]fleet.Problem{}, o.Causes()...), Missing: o.Missing}
+	r.Problems = s.newFleetReader(ctx).AddSpares(ctx, r.Problems)
 	r.NotChecked = []string{
-		"the API (openstack accelerator device list)", "Placement and Nova (" + Program + " audit)",
+		"the API (" + checkAPICommand + ")", "Placement and Nova (" + Program + " audit)",
 		"drives that an agent refuses (" + Program + " host show HOST)",
 	}
 	needsOperator := slices.ContainsFunc(r.Problems, fleet.Problem.NeedsOperator)
@@ -60,7 +64,7 @@ func (s *session) showHealth(ctx context.Context) error {
 	if s.Format() == "json" {
 		err = cli.WriteJSON(s.Stdout, r)
 	} else {
-		err = r.writeText(s.Stdout)
+		_, err = io.WriteString(s.Stdout, r.formatText(s.newSheet()))
 		s.warnOfNovaCommands(slices.Concat(r.shown...))
 	}
 	switch {

@@ -2,7 +2,6 @@ package manage
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,28 +15,25 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
-func (r healthReport) writeText(w io.Writer) error {
-	var b strings.Builder
+func (r healthReport) formatText(text *sheet) string {
 	if len(r.shown) > 1 { // a single problem's heading says the same
-		if err := cli.WriteTable(&b, r.tabulate()); err != nil {
-			return err
-		}
-		fmt.Fprintln(&b)
+		_ = cli.WriteTable(text, r.tabulate()) // a sheet cannot fail
+		fmt.Fprintln(text)
 	}
 	for _, group := range r.shown {
-		r.writeCause(&b, group)
+		r.writeCause(text, group)
 	}
-	fmt.Fprintln(&b, r.summarize())
+	text.addWrapped("", "  ", r.summarize())
 	var omitted []string
 	for _, code := range slices.Sorted(maps.Keys(r.omitted)) {
 		omitted = append(omitted, fmt.Sprintf("%d %s", r.omitted[code], code))
 	}
 	if len(omitted) > 0 {
-		fmt.Fprintln(&b, "Not shown without --all:", cli.Printable(strings.Join(omitted, ", ")))
+		text.addWrapped("", "  ", "Not shown without --all: "+strings.Join(omitted, ", "))
 	}
-	fmt.Fprintln(&b, "Not checked:", strings.Join(r.NotChecked, "; "))
-	_, err := io.WriteString(w, b.String())
-	return err
+	const notChecked = "Not checked: the API, Placement, Nova, and drives that an agent refuses (see host show). To check the services, run:"
+	text.addCommands("", notChecked, checkAPICommand, Program+" audit")
+	return text.String()
 }
 
 // tabulate returns one row for each problem that the text shows.
@@ -65,7 +61,7 @@ func (r healthReport) tabulate() [][]string {
 	return rows
 }
 
-func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
+func (r healthReport) writeCause(text *sheet, group []fleet.Problem) {
 	first := group[0]
 	subject := nameHosts(group) + " " + joinDistinct(group, func(p fleet.Problem) string { return p.Address })
 	heading := fmt.Sprintf("%s %s  %s", strings.ToUpper(string(first.Severity)), first.Code, strings.TrimSpace(subject))
@@ -74,12 +70,12 @@ func (r healthReport) writeCause(b *strings.Builder, group []fleet.Problem) {
 	} else if !first.Since.IsZero() {
 		heading += "  for " + formatProblemAge(time.Since(first.Since))
 	}
-	fmt.Fprintln(b, cli.Printable(heading))
+	text.addWrapped("", "    ", heading)
 	for _, part := range fleet.GroupByRemedy(group) {
-		r.writeAdvice(b, part)
+		r.writeAdvice(text, part)
 	}
-	writeProblemField(b, "Details:", cli.Printable(adviseOnDetails(first).String()))
-	fmt.Fprintln(b)
+	text.addCommands("  ", "Details:", adviseOnDetails(first).CommandLine())
+	fmt.Fprintln(text)
 }
 
 // nameHosts names the first hosts of a group, and counts the others.
@@ -109,32 +105,24 @@ func nameFirst(names []string, limit int) string {
 }
 
 // writeAdvice prints problems that have one remedy.
-func (r healthReport) writeAdvice(b *strings.Builder, group []fleet.Problem) {
+func (r healthReport) writeAdvice(text *sheet, group []fleet.Problem) {
 	first := group[0]
 	hasOneDetail := !slices.ContainsFunc(group, func(p fleet.Problem) bool { return p.Detail != first.Detail })
-	var details, servers, ways []string
+	var details, servers []string
 	for _, p := range group {
 		if hasOneDetail {
-			details = []string{cli.Printable(p.Detail)}
+			details = []string{p.Detail}
 		} else {
-			details = append(details, cli.Printable(strings.TrimPrefix(p.Address+": "+p.Detail, ": ")))
+			details = append(details, strings.TrimPrefix(p.Address+": "+p.Detail, ": "))
 		}
 		for _, server := range p.Servers {
 			servers = append(servers, "server "+r.Names.Holder(server.Instance, server.Project))
 		}
 	}
 	slices.Sort(servers)
-	prefix := ""
-	for _, way := range first.Ways {
-		for _, line := range way.Lines() {
-			ways = append(ways, prefix+cli.Printable(line))
-			prefix = "   "
-		}
-		prefix = "or "
-	}
-	writeProblemField(b, "Cause:", details...)
-	writeProblemField(b, "Affects:", slices.Compact(servers)...)
-	writeProblemField(b, "Next:", ways...)
+	text.addIndentedField("  ", "Cause", details...)
+	text.addIndentedField("  ", "Affects", slices.Compact(servers)...)
+	text.addRemedy("  ", "Next", first.Ways)
 }
 
 func adviseOnDetails(p fleet.Problem) remedy.Step {
@@ -146,13 +134,6 @@ func adviseOnDetails(p fleet.Problem) remedy.Step {
 		return remedy.Manage("device", "show", p.Host, p.Address)
 	}
 	return remedy.Manage("host", "show", p.Host)
-}
-
-func writeProblemField(b *strings.Builder, label string, lines ...string) {
-	for _, line := range lines {
-		fmt.Fprintf(b, "  %-8s %s\n", label, line)
-		label = ""
-	}
 }
 
 func (r healthReport) summarize() string {

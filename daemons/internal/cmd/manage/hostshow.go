@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
 func (t Tool) hostShowCommand() cli.Command {
@@ -35,7 +36,8 @@ func (s *session) showHost(ctx context.Context) error {
 		return cli.WriteJSON(s.Stdout, h)
 	}
 	defer s.warnOfNovaCommands(h.Problems)
-	return writeHost(s.Stdout, h)
+	_, err = io.WriteString(s.Stdout, formatHost(s.newSheet(), h))
+	return err
 }
 
 // announceWait prints a notice unless stop is called within two seconds.
@@ -52,31 +54,28 @@ func (s *session) announceWait(subject string) (stop func()) {
 	}
 }
 
-func writeHost(w io.Writer, h *fleet.HostDetails) error {
+func formatHost(text *sheet, h *fleet.HostDetails) string {
 	var devices []*fleet.Device
 	var reasons []fleet.Problem
 	for _, d := range h.Devices {
 		devices = append(devices, &d)
 		for _, reason := range d.Reasons {
+			if reason.Code == fleet.CodeStale { // the host's problem has the whole remedy
+				reason.Ways = nil
+			}
 			if !h.HasProblem(d.Address, reason) {
 				reasons = append(reasons, fleet.Problem{Host: h.Name, Address: d.Address, Reason: reason})
 			}
 		}
 	}
-	if err := cli.WriteTable(w, summarizeHost(h)); err != nil {
-		return err
-	}
-	for _, table := range [][][]string{tabulateDevices(devices, false), tabulateProviders(h.Devices), tabulateDrives(h.Drives)} {
-		if len(table) == 1 {
-			continue
-		}
-		fmt.Fprintln(w)
-		if err := cli.WriteTable(w, table); err != nil {
-			return err
-		}
-	}
-	_, err := fmt.Fprint(w, formatReasons("Unschedulable", reasons), formatReasons("Problems", h.Problems), formatProtectionsOff(h.ProtectionsOff))
-	return err
+	_ = cli.WriteTable(text, summarizeHost(h)) // a sheet cannot fail
+	text.addTable(tabulateDevices(devices, false))
+	text.addTable(tabulateProviders(h.Devices))
+	text.addTable(tabulateDrives(h.Drives))
+	text.addReasons("Unschedulable", reasons)
+	text.addReasons("Problems", h.Problems)
+	text.addProtectionsOff(h.ProtectionsOff)
+	return text.String()
 }
 
 func summarizeHost(h *fleet.HostDetails) [][]string {
@@ -122,26 +121,24 @@ func tabulateDrives(drives []cyborgrpc.DriveStatus) [][]string {
 	return rows
 }
 
-// formatReasons prints each distinct cause once, with the addresses that it applies to and the problems that it explains.
-func formatReasons(title string, problems []fleet.Problem) string {
+// addReasons prints each distinct cause once, with the addresses that it applies to and the problems that it explains.
+func (s *sheet) addReasons(title string, problems []fleet.Problem) {
 	if len(problems) == 0 {
-		return ""
+		return
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s:\n", title)
+	fmt.Fprintf(s, "\n%s:\n", title)
 	for _, causes := range groupByReason(fleet.SelectCauses(problems)) {
-		fmt.Fprintf(&b, "  %s\n", describeReason(causes))
+		s.addWrapped("  ", "      ", describeReason(causes))
 		effects := slices.DeleteFunc(slices.Clone(problems), func(p fleet.Problem) bool {
 			return !slices.ContainsFunc(causes, func(cause fleet.Problem) bool { return cause.Explains(p) })
 		})
 		isPrinted := map[string]bool{}
-		writeNewWays(&b, causes[0], isPrinted)
+		s.addNewWays(causes[0], isPrinted)
 		for _, group := range groupByReason(effects) {
-			fmt.Fprintf(&b, "    effect: %s\n", describeReason(group))
-			writeNewWays(&b, group[0], isPrinted)
+			s.addWrapped("    effect: ", "      ", describeReason(group))
+			s.addNewWays(group[0], isPrinted)
 		}
 	}
-	return b.String()
 }
 
 func groupByReason(problems []fleet.Problem) (groups [][]fleet.Problem) {
@@ -164,33 +161,30 @@ func describeReason(group []fleet.Problem) string {
 	return cli.Printable(strings.TrimSpace(strings.Join(words, " ")) + ": " + group[0].Detail)
 }
 
-// writeNewWays skips the ways that an effect shares with its cause, which are usually all.
-func writeNewWays(b *strings.Builder, p fleet.Problem, isPrinted map[string]bool) {
+// addNewWays skips the ways that an effect shares with its cause, which are usually all.
+func (s *sheet) addNewWays(p fleet.Problem, isPrinted map[string]bool) {
+	label := "or"
+	if len(isPrinted) == 0 {
+		label = "remedy"
+	}
+	var ways remedy.Ways
 	for _, way := range p.Ways {
-		if isPrinted[way.String()] {
-			continue
-		}
-		label := "or:"
-		if len(isPrinted) == 0 {
-			label = "remedy:"
-		}
-		isPrinted[way.String()] = true
-		for _, line := range way.Lines() {
-			fmt.Fprintf(b, "    %7s %s\n", label, cli.Printable(line))
-			label = ""
+		if !isPrinted[way.String()] {
+			ways = append(ways, way)
+			isPrinted[way.String()] = true
 		}
 	}
+	s.addRemedy("    ", label, ways)
 }
 
-func formatProtectionsOff(all []protection.Advice) string {
+func (s *sheet) addProtectionsOff(all []protection.Advice) {
 	if len(all) == 0 {
-		return ""
+		return
 	}
-	var b strings.Builder
-	b.WriteString("\nProtections that are off:\n")
+	s.WriteString("\nProtections that are off:\n")
 	for _, advice := range all {
-		fmt.Fprintf(&b, "  %s\n", cli.Printable(string(advice.Code)+": "+advice.Cause))
-		fmt.Fprintf(&b, "    consequence: %s\n    remedy: %s\n", advice.Consequence, advice.Remedy)
+		s.addWrapped("  ", "      ", string(advice.Code)+": "+advice.Cause)
+		s.addWrapped("    consequence: ", "      ", advice.Consequence)
+		s.addBlocks("    remedy: ", remedy.SplitProse(advice.Remedy))
 	}
-	return b.String()
 }

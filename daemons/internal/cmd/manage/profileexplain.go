@@ -46,10 +46,13 @@ func (s *session) explainProfile(ctx context.Context) error {
 	if more := len(e.Hosts) - maxListedHosts; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; --json lists all", more))
 	}
-	paragraphs := []string{strings.Join(lines, "\n  ")}
+	text := s.newSheet()
+	fmt.Fprintf(text, "\n%s\n", strings.Join(lines, "\n  "))
 	for _, w := range e.Warnings {
-		paragraphs = append(paragraphs, fmt.Sprintf("Warning: %s.\n  Remedy: %s.", cli.Printable(w.Detail), w.Remedy))
+		fmt.Fprintln(text)
+		text.addField("Warning", w.Detail+".")
+		text.addRemedy("  ", "Remedy", w.Ways)
 	}
-	_, err = fmt.Fprintf(s.Stdout, "\n%s\n", strings.Join(paragraphs, "\n\n"))
+	_, err = fmt.Fprint(s.Stdout, text)
 	return err
 }

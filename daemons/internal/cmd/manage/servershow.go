@@ -56,12 +56,12 @@ func (s *session) showServer(ctx context.Context) error {
 		return cli.WriteJSON(s.Stdout, v)
 	}
 	defer s.warnOfNovaCommands(v.Problems)
-	var text sheet
-	v.addSummary(&text)
+	text := s.newSheet()
+	v.addSummary(text)
 	text.addTable(v.tabulateARQs())
-	text.WriteString(formatReasons("Problems", v.Problems))
-	text.WriteString(formatReasons("Unschedulable", v.Restrictions))
-	_, err = fmt.Fprint(s.Stdout, &text)
+	text.addReasons("Problems", v.Problems)
+	text.addReasons("Unschedulable", v.Restrictions)
+	_, err = fmt.Fprint(s.Stdout, text)
 	return err
 }
 
@@ -74,11 +74,7 @@ func (v serverView) addSummary(text *sheet) {
 	if v.LastBindFailure != nil {
 		text.addField("Bind", describeBindFailure(v.LastBindFailure)...)
 	}
-	label := "Next"
-	for _, way := range v.Start.Ways {
-		text.addField(label, way.Lines()...)
-		label = "Or"
-	}
+	text.addRemedy("", "Next", v.Start.Ways)
 	var former []string
 	for _, d := range v.FormerDevices {
 		former = append(former, "device "+d.UUID+" on "+d.Host)
@@ -87,7 +83,9 @@ func (v serverView) addSummary(text *sheet) {
 	for _, e := range v.Overrides {
 		text.addField("Note", "an operator's decision has taken the place of a device's last cleanup:", formatUTC(e.Time)+" UTC "+e.Describe(""))
 	}
-	text.addField("Details", v.listDeviceCommands()...)
+	if commands := v.listDeviceCommands(); len(commands) > 0 {
+		text.addCommands("", "Details:", commands...)
+	}
 }
 
 // listDeviceCommands returns one "device show" for each device of the server, or else for that of its failed bind.
@@ -102,7 +100,7 @@ func (v serverView) listDeviceCommands() (lines []string) {
 		devices = append(devices, f.Device)
 	}
 	for _, device := range devices {
-		lines = append(lines, remedy.Manage("device", "show", device).String())
+		lines = append(lines, remedy.Manage("device", "show", device).CommandLine())
 	}
 	return lines
 }

@@ -1,8 +1,11 @@
 package standalone
 
 import (
+	"context"
+	"errors"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/control/repair"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/dashboard"
@@ -18,8 +21,14 @@ func (s *Services) Fleet() *fleet.Reader {
 	r := &fleet.Reader{Store: s.store, Placement: s.cloud.Placement, Agents: s.plane.Agents, PCIIDs: pciids.Files(s.cfg.PCIIDs), Timeout: fleetTimeout}
 	if s.cloud.Nova != nil {
 		r.Nova = s.cloud.Nova
+		r.FindSpares = repair.Restorer{Store: s.store, Cloud: s.plane.Cloud, AskHost: askNoHost}.FindSpares
 	}
 	return r
+}
+
+// askNoHost makes the search for spares rely on Nova, as it does for a silent agent.
+func askNoHost(context.Context, string) (repair.HostView, error) {
+	return repair.HostView{}, errors.ErrUnsupported
 }
 
 // DashboardURL returns the address of the dashboard.

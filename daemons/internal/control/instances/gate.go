@@ -91,7 +91,9 @@ func (r ruling) describe(device string) string {
 		return phrase.DescribeWait(r.instance, r.obstacle)
 	case r.cause != nil: // the wait ends by itself when the service answers
 		return text
-	case r.instance == "", r.reason == erasepolicy.WaitForDeletion:
+	case r.reason == erasepolicy.WaitForDeletion:
+		return text + "; return a copy of the drive to the instance's owner, then " + giveUp
+	case r.instance == "":
 		return text + "; " + giveUp
 	case r.reason == erasepolicy.WaitForRecord:
 		return text + "; if it exists, run cyborg-manage arq restore " + r.instance + ", or " + giveUp

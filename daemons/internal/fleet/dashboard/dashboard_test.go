@@ -111,12 +111,3 @@ func TestNextLinksVisitEveryItemAndKeepTheQuery(t *testing.T) {
 		items = append(items, n)
 	}
 }
-
-func TestRemedyKeepsAQuotedArgumentInOneCommand(t *testing.T) {
-	t.Parallel()
-	const command = "forget 'a`b`'\\''c'"
-	got := splitRemedy("see the agent's log, run `" + command + "` or `audit`.")
-	if want := []span{{"see the agent's log, run ", command}, {" or ", "audit"}, {Text: "."}}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

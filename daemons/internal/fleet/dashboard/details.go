@@ -3,9 +3,11 @@ package dashboard
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
@@ -14,7 +16,27 @@ func (s *site) loadHost(ctx context.Context, query url.Values) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
+	omitRepeatedRemedies(&h.Host)
 	return view{Title: h.Name, Section: "Hosts", Missing: h.Missing, Body: h}, nil
+}
+
+// omitRepeatedRemedies removes the remedies of devices that the page has already shown, for a problem or for another device.
+func omitRepeatedRemedies(h *fleet.Host) {
+	var shown remedy.Ways
+	for _, p := range h.Causes() {
+		shown = append(shown, p.Ways...)
+	}
+	isShown := func(w remedy.Way) bool { return shown.Includes(remedy.Ways{w}) }
+	for _, d := range h.Devices {
+		for i := range d.Reasons {
+			reason := &d.Reasons[i]
+			if reason.Code == fleet.CodeStale { // the host's problem has the whole remedy
+				reason.Ways = nil
+			}
+			reason.Ways = slices.DeleteFunc(slices.Clone(reason.Ways), isShown)
+			shown = append(shown, reason.Ways...)
+		}
+	}
 }
 
 // loadErases asks only the agents of the erases on the requested page.

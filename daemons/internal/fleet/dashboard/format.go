@@ -3,7 +3,6 @@ package dashboard
 import (
 	"fmt"
 	"html/template"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -18,7 +17,6 @@ func templateFuncs() template.FuncMap {
 		"healths": fleet.Healths,
 		"removed": listRemovedCards,
 		"number":  formatNumber,
-		"spans":   splitRemedy,
 		"models":  summarizeModels,
 		"cells":   func(devices []fleet.Device) []fleet.Device { return devices[:min(len(devices), previewCells)] },
 		"cards": func(d fleet.Device) []fleet.Device {
@@ -92,19 +90,4 @@ func summarizeModels(devices []fleet.Device) string {
 		return fmt.Sprintf("%d × %s%s", cards, devices[0].Model, suffix)
 	}
 	return fmt.Sprintf("%d devices of %d models%s", cards, len(models), suffix)
-}
-
-// span is prose followed by an optional command.
-type span struct{ Text, Command string }
-
-// quotedCommand matches a command in backquotes. A backquote in a shell-quoted argument does not end the command.
-var quotedCommand = regexp.MustCompile("`(?:'[^']*'|\\\\'|[^`'])+`")
-
-func splitRemedy(remedy string) (spans []span) {
-	end := 0
-	for _, match := range quotedCommand.FindAllStringIndex(remedy, -1) {
-		spans = append(spans, span{remedy[end:match[0]], remedy[match[0]+1 : match[1]-1]})
-		end = match[1]
-	}
-	return append(spans, span{Text: remedy[end:]})
 }

@@ -61,9 +61,9 @@ func New(reader *fleet.Reader, archive erasure.Archive, log *slog.Logger) (http.
 		log: log, templates: templates, loads: semaphore.NewWeighted(maxLoads),
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", s.handlePage("overview", s.withOverview(buildOverview)))
+	mux.Handle("GET /{$}", s.handlePage("overview", s.withOverview(s.buildOverview)))
 	for name, load := range map[string]loader{ // names are query parameters, because a path cannot hold a name such as ".."
-		"capacity": s.withOverview(buildCapacity), "hosts": s.withOverview(buildHosts), "problems": s.withOverview(buildProblems),
+		"capacity": s.withOverview(buildCapacity), "hosts": s.withOverview(buildHosts), "problems": s.withOverview(s.buildProblems),
 		"host": s.loadHost, "erases": s.loadErases, "search": s.loadSearch, "profiles": s.loadProfiles, "profile": s.loadProfile,
 		"certificates": s.loadRecords, "certificate": s.loadCertificates, "device": s.loadDevice,
 	} {

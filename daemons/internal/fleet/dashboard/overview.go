@@ -17,14 +17,14 @@ const (
 	previewCells    = 32 // per host
 )
 
-// withOverview returns the loader of a page that reads only the database.
-func (s *site) withOverview(build func(*fleet.Overview, url.Values) view) loader {
+// withOverview returns the loader of a page that shows the whole fleet.
+func (s *site) withOverview(build func(context.Context, *fleet.Overview, url.Values) view) loader {
 	return func(ctx context.Context, query url.Values) (view, error) {
 		o, err := s.overview.get(ctx)
 		if err != nil {
 			return view{}, err
 		}
-		v := build(o, query)
+		v := build(ctx, o, query)
 		v.Missing = o.Missing
 		return v, nil
 	}
@@ -40,7 +40,7 @@ type overviewPage struct {
 	Erases         listing[fleet.Erase]
 }
 
-func buildOverview(o *fleet.Overview, _ url.Values) view {
+func (s *site) buildOverview(ctx context.Context, o *fleet.Overview, _ url.Values) view {
 	hosts := slices.Concat(selectHosts(o, "problems"), selectHosts(o, "healthy"))
 	causes := o.Causes()
 	waiting := 0
@@ -53,7 +53,7 @@ func buildOverview(o *fleet.Overview, _ url.Values) view {
 		Units: o.Units, Stale: len(selectHosts(o, "stale")), Drained: len(selectHosts(o, "drained")), Waiting: waiting,
 		Capacity: previewList(sumByModel(o), previewModels, "/capacity"),
 		Hosts:    previewList(hosts, previewHosts, "/hosts"),
-		Problems: previewList(causes, previewProblems, "/problems"),
+		Problems: s.addSpares(ctx, previewList(causes, previewProblems, "/problems")),
 		Erases:   previewList(o.Erases(), previewErases, "/erases"),
 	}}
 }
@@ -62,12 +62,18 @@ func sumByModel(o *fleet.Overview) []fleet.Capacity {
 	return o.Capacity(fleet.Grouping{Model: true}, fleet.Filter{})
 }
 
-func buildCapacity(o *fleet.Overview, query url.Values) view {
+func buildCapacity(_ context.Context, o *fleet.Overview, query url.Values) view {
 	return view{Title: "Capacity", Section: "Overview", Body: paginateList(sumByModel(o), query, "page")}
 }
 
-func buildProblems(o *fleet.Overview, query url.Values) view {
-	return view{Title: "Problems", Section: "Problems", Body: paginateList(o.Causes(), query, "page")}
+func (s *site) buildProblems(ctx context.Context, o *fleet.Overview, query url.Values) view {
+	return view{Title: "Problems", Section: "Problems", Body: s.addSpares(ctx, paginateList(o.Causes(), query, "page"))}
+}
+
+// addSpares looks for spares only for the problems on the page.
+func (s *site) addSpares(ctx context.Context, problems listing[fleet.Problem]) listing[fleet.Problem] {
+	problems.Items = s.fleet.AddSpares(ctx, problems.Items)
+	return problems
 }
 
 // hostFilter names a subset of the hosts. An unknown filter selects all hosts.
@@ -103,7 +109,7 @@ type hostsPage struct {
 	Hosts  listing[*fleet.Host]
 }
 
-func buildHosts(o *fleet.Overview, query url.Values) view {
+func buildHosts(_ context.Context, o *fleet.Overview, query url.Values) view {
 	filter := hostFilter(query.Get("show"))
 	return view{Title: "Hosts", Section: "Hosts", Body: hostsPage{filter, paginateList(selectHosts(o, filter), query, "page")}}
 }

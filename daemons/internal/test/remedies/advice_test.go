@@ -27,7 +27,8 @@ func (w *world) wantShown(text string, want bool) {
 func TestShelvingIsAdvisedOnlyWhereNovaAcceptsIt(t *testing.T) {
 	runWorld(t, func(w *world) {
 		s := w.loseHeldGPU("")
-		w.wantShown("or: run `openstack server shelve "+s.ID+"`", true)
+		w.wantShown("  openstack server shelve "+s.ID+"\n", true)
+		w.wantShown(string(remedy.ServerIsNotInError), false)
 		for _, forbid := range []func(*testcloud.NovaServer){
 			func(n *testcloud.NovaServer) { n.Status = "ERROR" },
 			func(n *testcloud.NovaServer) { n.Flavor.ExtraSpecs = map[string]string{} },
@@ -39,7 +40,8 @@ func TestShelvingIsAdvisedOnlyWhereNovaAcceptsIt(t *testing.T) {
 			s.RunOn(w.host)
 		}
 		w.NovaAPI.SetFault(testcloud.Always(testcloud.Hang))
-		w.wantShown(string(remedy.ServerIsNotInError)+", run `openstack server shelve", true)
+		w.wantShown(string(remedy.ServerIsNotInError)+", run:", true)
+		w.wantShown("openstack server shelve", true)
 	})
 }
 
@@ -60,8 +62,8 @@ func TestRemedySaysWhoseDrivesItErases(t *testing.T) {
 		w.reconfigure(w.host.Hardware.Config + "[pci]\nexclude_list = " + testcloud.GPU + "," + testcloud.GroupedGPU)
 		w.settle()
 		const warning = "; this erases the NVMe drives of server "
-		w.wantShown("gives up all its devices)"+warning+withDrive.ID, true)
-		w.wantShown("cannot be undone)"+warning+withDrive.ID, true)
+		w.wantShown("gives up all its devices"+warning+withDrive.ID, true)
+		w.wantShown("cannot be undone"+warning+withDrive.ID, true)
 		w.wantShown("server delete "+without.ID, true)
 		w.wantShown(warning+without.ID, false)
 	})
@@ -96,7 +98,7 @@ func TestReplacedCardNeedsNoFurtherHardwareAndEndsWithAReboot(t *testing.T) {
 		s := w.bootOnFirst()
 		w.refit("card1", "new")
 		w.settle()
-		w.wantShown("fit one", false)
+		w.wantShown("fit a new device", false)
 		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
 		if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
 			t.Fatalf("device replace: %+v, want success", out)

@@ -32,18 +32,24 @@ func (w *world) listStoredProblems() (problems []fleet.Problem) {
 	return problems
 }
 
-var detailsCommand = regexp.MustCompile("Details: run `cyborg-manage (.*)`")
+var detailsCommand = regexp.MustCompile(`Details:\n +cyborg-manage (.*)`)
 
 // checkHealth checks that "health" shows no fault twice, and prints the whole remedy.
 func (w *world) checkHealth() {
 	w.Helper()
 	urgent := selectUrgent(w.listStoredProblems())
-	var ways []string
 	wantCode := 0
-	for _, p := range urgent {
+	if len(urgent) > 0 {
 		wantCode = 3
+	}
+	var report struct{ Problems []fleet.Problem }
+	w.ManageJSON(&report, "health")
+	var ways []string
+	for _, p := range selectUrgent(report.Problems) {
 		for _, way := range p.Ways {
-			ways = append(ways, way.Lines()...)
+			for _, block := range way.Blocks() {
+				ways = append(ways, block.Text+"\n")
+			}
 		}
 	}
 	shown := w.wantHealth(wantCode, ways...)

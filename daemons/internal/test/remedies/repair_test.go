@@ -39,6 +39,22 @@ func (w *world) bootOnSet() *testcloud.Server {
 
 func (w *world) dissolveSet() { w.reconfigure(selectGPUs(withCleanup) + "exclude_list = " + second) }
 
+// putReplacedDriveBack returns a server that has the second drive, and whose data is still on the first.
+func (w *world) putReplacedDriveBack() *testcloud.Server {
+	w.addHost(testcloud.Drives(first, second))
+	s := w.bootOnFirst()
+	w.Must(w.host.Drives.Write(first, []byte(tenantData), 8192))
+	putBack := w.host.PullDrive(first)
+	w.settle()
+	w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+	if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
+		w.Fatalf("device replace: %+v, want success", out)
+	}
+	s.DefineGuest(w.host)
+	putBack()
+	return s
+}
+
 var repairScenarios = []scenario{
 	{"free card is retired", "card_lost", func(w *world) {
 		w.addHost(describeGPUs(""))
@@ -115,6 +131,7 @@ var repairScenarios = []scenario{
 	{"card without a cleanup is replaced in its slot", "missing_but_held", func(w *world) {
 		w.addHost(describeGPUs(""))
 		w.expectStart(w.bootOnFirst(), first)
+		w.boot(w.host.Provider(second), w.host.Provider(third))
 		putBack := w.host.PullCard(first)
 		w.allow(remedy.ProvideSpare, func() {
 			putBack()
@@ -130,23 +147,26 @@ var repairScenarios = []scenario{
 		w.plugNewDrive()
 	}},
 	{"replaced drive returns and is retired with its data", "erase_waiting", func(w *world) {
-		w.addHost(testcloud.Drives(first, second))
-		s := w.bootOnFirst()
-		w.Must(w.host.Drives.Write(first, []byte(tenantData), 8192))
-		putBack := w.host.PullDrive(first)
-		w.settle()
-		w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
-		if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
-			w.Fatalf("device replace: %+v, want success", out)
-		}
-		s.DefineGuest(w.host)
-		putBack()
+		s := w.putReplacedDriveBack()
 		w.confirm(remedy.DeviceIsUnwanted, remedy.DataIsExpendable, remedy.ServerIsExpendable)
 		w.allow(remedy.RemoveDevice, func() {
 			w.reconfigure("[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"address\": \"" + second + "\"}")
 		})
 		w.expectStart(s, second)
 		w.expectData(first, true)
+	}},
+	{"data of a replaced drive is returned before anything else", "erase_waiting", func(w *world) {
+		s := w.putReplacedDriveBack()
+		w.confirm(remedy.DeviceIsUnwanted, remedy.DataIsExpendable, remedy.ServerIsExpendable)
+		w.allow(remedy.RemoveDevice, func() { w.Error("the remedy begins with the removal of the drive") })
+		w.allow(remedy.ReturnData, func() {
+			if !w.host.Drives.Holds(first, []byte(tenantData)) {
+				w.Error("the drive was erased before the copy")
+			}
+			w.wantHealthInOrder("return the drive's data", "--discard-data")
+		})
+		w.expectStart(s, second)
+		w.expectFree(first)
 	}},
 	{"interrupted command is repeated until the drive is replaced", "replacement_unfinished", func(w *world) {
 		w.loseHalfOfAMirror()

@@ -25,6 +25,7 @@ type Operator struct {
 	// Confirms says whether the condition of a way holds.
 	Confirms func(fleet.Problem, remedy.Condition) bool
 	// Plans returns the function that does a task, or nil if the task is impossible. Plans itself must change nothing.
+	// An operator who cannot do [remedy.ProvideSpare] does not give away a spare that the host has either.
 	Plans func(fleet.Problem, remedy.Task) (do func())
 	// Accepts can reject a way that is otherwise possible.
 	Accepts func(fleet.Problem, remedy.Way) bool
@@ -116,7 +117,8 @@ func (o Operator) canFollow(p fleet.Problem, w remedy.Way) bool {
 	isConfirmed := w.If == remedy.Always || (o.Confirms != nil && o.Confirms(p, w.If))
 	isAccepted := o.Accepts == nil || o.Accepts(p, w)
 	isImpossible := func(s remedy.Step) bool { return o.planStep(p, s) == nil }
-	return isConfirmed && isAccepted && !slices.ContainsFunc(w.Steps, isImpossible)
+	keepsSpare := w.Spare == remedy.SpareAvailable && isImpossible(remedy.Step{Task: remedy.ProvideSpare})
+	return isConfirmed && isAccepted && !keepsSpare && !slices.ContainsFunc(w.Steps, isImpossible)
 }
 
 // planStep returns the manual part of a step, or nil if that is impossible.
@@ -135,9 +137,10 @@ func (c *Cloud) followWay(o Operator, f Followed) {
 	c.Helper()
 	c.logger.Info("the operator follows a remedy", "remedy", f.String())
 	shown := c.Manage("host", "show", f.Problem.Host).Stdout
-	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") } // each step has its own line
-	if !strings.Contains(unwrap(shown), unwrap(cli.Printable(f.Way.String()))) {
-		c.Fatalf("host show prints:\n%s\nwant the remedy of %s", shown, f)
+	for _, block := range f.Way.Blocks() {
+		if !strings.Contains(shown, cli.Printable(block.Text)+"\n") {
+			c.Fatalf("host show prints:\n%s\nwant %q of the remedy of %s", shown, block.Text, f)
+		}
 	}
 	tasks := make([]func(), len(f.Way.Steps))
 	for i, step := range f.Way.Steps {

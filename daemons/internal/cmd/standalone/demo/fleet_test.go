@@ -59,9 +59,9 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	t.Parallel()
 	printed := startSimulatedFleet(t)
 	dashboard, words := printed["Dashboard"], strings.Fields(printed["Manage"])
-	checkManualExamples(t, words[1:3])
+	checkManualExamples(t, words[1:5])
 	for _, c := range [][2]string{
-		{strings.Join(words[3:], " "), "link_degraded"},
+		{strings.Join(words[5:], " "), "link_degraded"},
 		{"device show gpu-08 0000:3b:00.0", "reset by hand"},
 		{"device show --serial SIM-GPU-08-0", "removed"},
 		{"server show " + failedServer, "its last bind failed"},
@@ -71,14 +71,14 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 		{"audit --settle 0", "hosts: 12"},
 	} {
 		var out strings.Builder
-		manage.Tool{}.Main(t.Context(), service.Invocation{Args: slices.Concat(words[1:3], strings.Fields(c[0])), Stdout: &out, Stderr: &out})
+		manage.Tool{}.Main(t.Context(), service.Invocation{Args: slices.Concat(words[1:5], strings.Fields(c[0])), Stdout: &out, Stderr: &out})
 		if !strings.Contains(out.String(), c[1]) || strings.Contains(out.String(), "incomplete") {
 			t.Errorf("%s: want %q in:\n%s", c[0], c[1], &out)
 		}
 	}
 	for path, texts := range map[string][]string{
 		"":                       {`: free"`, `: partial"`, `: used"`, `: cleaning"`, `: error"`, `: unschedulable"`, `: lost, used"`, `: degraded, used"`, "with 2 sets"},
-		"problems":               {"stopped reporting", "Affects", "device clean", "left the PCI bus", "4 of 16 lanes"},
+		"problems":               {"stopped reporting", "Affects", "device clean", "left the PCI bus", "4 of 16 lanes", "a spare"},
 		"host?name=gpu-05":       {"set of 4 × NVIDIA A100", "0000:8b:00.0", "0 of 4 CUSTOM_A100_SET_4"},
 		"capacity":               {"sets: 0 of 2; free cards: 0 of 8"}, // one is used, and the other was disabled above
 		"profile?name=a100-typo": {"did you mean CUSTOM_NVIDIA_20B2"},

@@ -136,10 +136,21 @@ func locateNova(address string) string { return "http://" + address + novasim.Pr
 
 func locateManageConfig(dir string) string { return filepath.Join(dir, "manage.conf") }
 
+// locateEmptyConfigDir returns the directory that takes the place of the machine's cyborg.conf.d.
+func locateEmptyConfigDir(dir string) string { return filepath.Join(dir, "conf.d") }
+
+// formatManageFlags returns the flags with which cyborg-manage reads only the fleet's configuration.
+func formatManageFlags(dir string) string {
+	return "--config-file " + quoteForShell(locateManageConfig(dir)) + " --config-dir " + quoteForShell(locateEmptyConfigDir(dir))
+}
+
 func locateDatabase(dir string) string { return "sqlite:///" + filepath.Join(dir, "cyborg.sqlite") }
 
 // writeManageConfig sets state_path, so that no command writes to the machine's own state directory.
 func writeManageConfig(services *standalone.Services, dir, address string) error {
+	if err := os.Mkdir(locateEmptyConfigDir(dir), 0o700); err != nil {
+		return err
+	}
 	text := "[DEFAULT]\nstate_path = " + strings.ReplaceAll(dir, "$", "$$") +
 		"\ntransport_url = " + relay.Scheme + address +
 		"\n[upgrade_levels]\nagent = " + cyborgrpc.CleanupDevice.Version().String() +
@@ -151,7 +162,7 @@ func writeManageConfig(services *standalone.Services, dir, address string) error
 
 // announceFleet prints the addresses of the fleet, and commands to start with.
 func announceFleet(w io.Writer, services *standalone.Services, dir string) error {
-	program := "cyborg-manage --config-file " + quoteForShell(locateManageConfig(dir))
+	program := "cyborg-manage " + formatManageFlags(dir)
 	_, err := fmt.Fprintln(w, strings.Join([]string{
 		"Dashboard: " + services.DashboardURL(),
 		"API:       " + services.URL(),

@@ -28,7 +28,7 @@ const exitProblems = 3
 var (
 	shellFunction = regexp.MustCompile(`(?m)^(\S+)\(\) \{ command (.*) "\$@"; \}$`)
 	// advisedCommand matches a command in a remedy or on a page of the dashboard.
-	advisedCommand = regexp.MustCompile("(?:`|<code[^>]*>)((?:cyborg-|openstack )[^`<]*)")
+	advisedCommand = regexp.MustCompile("(?m)(?:^ +|`|<code[^>]*>)((?:cyborg-|openstack )[^`<\n]*)")
 	// nextCommand matches a command that ends a line of a repair's output.
 	nextCommand = regexp.MustCompile(`(?m): (cyborg-manage .*)$`)
 )
@@ -38,6 +38,8 @@ type shell struct {
 	*testing.T
 	printed   map[string]string   // the fleet's startup text, by label
 	functions map[string][]string // the words that replace each name
+	home      string
+	environ   []string
 }
 
 func openShell(t *testing.T) shell {
@@ -59,6 +61,8 @@ func (sh shell) try(args []string) (output string, code int) {
 	}
 	var out testutil.Buffer
 	call := service.Invocation{Program: "cyborg-standalone", Args: slices.Concat(function[1:], args[1:]), Stdout: &out, Stderr: &out}
+	call.Home = sh.home
+	call.Environ = sh.environ
 	if args[0] == manage.Program {
 		code = manage.Tool{}.Main(sh.Context(), call)
 	} else {
@@ -136,11 +140,6 @@ func (sh shell) listAdvice() (commands []string) {
 func (sh shell) follow(p fleet.Problem, way remedy.Way) {
 	sh.Helper()
 	sh.Logf("%s at %s %s: %s", p.Code, p.Host, p.Address, way)
-	if way.If == remedy.HostIsGone {
-		for _, server := range p.Servers {
-			sh.run("openstack server delete " + server.Instance)
-		}
-	}
 	for _, step := range way.Steps {
 		switch {
 		case len(step.Command) > 0:
@@ -247,6 +246,7 @@ func checkRefusals(sh shell) {
 		{"openstack server reboot --hard gpu-08-vm1", "the accelerator API refuses it"},
 		{"openstack server reboot --hard gpu-02-vm1", "host gpu-02 has no device 0000:1b:00.0"},
 		{"openstack server start gpu-01-vm1", "while it is ACTIVE"},
+		{"openstack server evacuate gpu-01-vm1", "its host is not down"},
 		{"openstack server stop absent", "no server has the name"},
 		{"openstack flavor list", "supports only"},
 		{"pull-device gpu-01 0000:ff:00.0", "has no device"},
@@ -257,17 +257,20 @@ func checkRefusals(sh shell) {
 	}
 }
 
-// runReadmeCommand runs a command once. It repeats only the check of the repaired host, because a report that overlaps the
-// repair can list the old problem until the next report.
+// runReadmeCommand runs a command once. It repeats only health: on a busy machine the search for a spare can time out, and a report
+// that overlaps the repair can list the old problem until the next report.
 func (sh shell) runReadmeCommand(args []string) (output string) {
 	sh.Helper()
-	isFinalCheck := slices.Contains(args, "health") && slices.Contains(args, "--host")
-	if !isFinalCheck {
+	if !slices.Contains(args, "health") {
 		return sh.runWithoutWarning(args)
 	}
-	sh.await("the end of the host's problems", func() bool {
+	want := "The host has a spare at"
+	if slices.Contains(args, "--host") {
+		want = "No problem"
+	}
+	sh.await(want, func() bool {
 		output = sh.runWithoutWarning(args)
-		return strings.HasPrefix(output, "No problem")
+		return strings.Contains(output, want) && !strings.Contains(output, "timed out")
 	})
 	return output
 }

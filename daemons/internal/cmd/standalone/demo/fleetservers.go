@@ -32,13 +32,17 @@ type serverAction struct {
 
 // listServerActions returns the actions by their names in the openstack client.
 func listServerActions() map[string]serverAction {
+	anyStatus := []string{statusActive, statusStopped, statusError, statusOffloaded}
 	return map[string]serverAction{
 		"stop":     {[]string{statusActive, statusError}, (*simulation).stopServer},
 		"start":    {[]string{statusStopped}, (*simulation).startServer},
 		"reboot":   {[]string{statusActive, statusStopped, statusError}, (*simulation).startServer},
 		"shelve":   {[]string{statusActive, statusStopped}, (*simulation).shelveServer},
 		"unshelve": {[]string{statusOffloaded}, (*simulation).unshelveServer},
-		"delete":   {[]string{statusActive, statusStopped, statusError, statusOffloaded}, (*simulation).deleteServer},
+		"evacuate": {[]string{statusActive, statusStopped, statusError}, (*simulation).evacuateServer},
+		"lock":     {anyStatus, (*simulation).acceptLocking},
+		"unlock":   {anyStatus, (*simulation).acceptLocking},
+		"delete":   {anyStatus, (*simulation).deleteServer},
 	}
 }
 
@@ -141,6 +145,9 @@ func (s *simulation) unshelveServer(ctx context.Context, server novasim.Server) 
 		if err != nil {
 			return err
 		}
+		if host.Stale { // Nova does not schedule to a host that is down
+			continue
+		}
 		for slot := range h.instances {
 			if slices.ContainsFunc(host.Devices, func(d fleet.Device) bool { return d.Address == slotAddress(slot) && isSchedulable(d) }) {
 				return s.spawnServer(ctx, h, slot, server.ID)
@@ -149,6 +156,24 @@ func (s *simulation) unshelveServer(ctx context.Context, server novasim.Server) 
 	}
 	return fmt.Errorf("no host has a free device for server %s", server.Name)
 }
+
+// evacuateServer gives the server of a dead host a device on another one.
+func (s *simulation) evacuateServer(ctx context.Context, server novasim.Server) error {
+	overview, err := s.Overview(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(overview.Hosts, func(h fleet.Host) bool { return h.Name == server.Host && h.Stale }) {
+		return fmt.Errorf("cannot evacuate server %s, because its host is not down", server.Name)
+	}
+	if err := s.shelveServer(ctx, server); err != nil {
+		return err
+	}
+	return s.unshelveServer(ctx, server)
+}
+
+// acceptLocking changes nothing: a lock does not restrict an administrator, and the simulated fleet has no other users.
+func (*simulation) acceptLocking(context.Context, novasim.Server) error { return nil }
 
 func (s *simulation) deleteServer(ctx context.Context, server novasim.Server) error {
 	return s.deleteInstance(ctx, server.ID)

@@ -23,8 +23,8 @@ import (
 // standInPath receives the command lines of the stand-ins. No real service has this path.
 const standInPath = "/simulated-fleet/commands"
 
-const standInUsage = "openstack server list; openstack server stop, start, reboot [--hard], shelve, unshelve or delete SERVER...; " +
-	"pull-device HOST ADDRESS"
+const standInUsage = "openstack accelerator device list; openstack server list; " +
+	"openstack server stop, start, reboot [--hard], shelve, unshelve, evacuate, lock, unlock or delete SERVER...; pull-device HOST ADDRESS"
 
 var errUnsupported = errors.New("the simulated fleet supports only: " + standInUsage)
 
@@ -88,6 +88,8 @@ func (s *simulation) runCommandLine(ctx context.Context, w io.Writer, words []st
 	switch {
 	case len(words) == 3 && words[0] == "pull-device":
 		return s.pullDevice(words[1], words[2])
+	case slices.Equal(words, []string{"openstack", "accelerator", "device", "list"}):
+		return s.writeDevices(ctx, w)
 	case isAboutServers && len(words) == 3 && words[2] == "list":
 		return s.writeServers(w)
 	case isAboutServers && len(words) > 3:
@@ -106,6 +108,25 @@ func (s *simulation) writeServers(w io.Writer) error {
 	rows := [][]string{{"ID", "NAME", "STATUS", "HOST"}}
 	for _, server := range servers {
 		rows = append(rows, []string{server.ID, server.Name, server.Status, server.Host})
+	}
+	return cli.WriteTable(w, rows)
+}
+
+// writeDevices asks the API, because health recommends the command as a check of that service.
+func (s *simulation) writeDevices(ctx context.Context, w io.Writer) error {
+	response, err := s.api.want(ctx, http.StatusOK, http.MethodGet, "/v2/devices", nil)
+	if err != nil {
+		return err
+	}
+	var listed struct {
+		Devices []struct{ UUID, Type, Vendor, Hostname string }
+	}
+	if err := response.decode(&listed); err != nil {
+		return err
+	}
+	rows := [][]string{{"UUID", "TYPE", "VENDOR", "HOSTNAME"}}
+	for _, d := range listed.Devices {
+		rows = append(rows, []string{d.UUID, d.Type, d.Vendor, d.Hostname})
 	}
 	return cli.WriteTable(w, rows)
 }
@@ -146,7 +167,7 @@ func writeShellFile(dir, address string) error {
 	var text strings.Builder
 	text.WriteString("# For bash and zsh. These functions act on the simulated fleet until the shell exits.\n")
 	for _, f := range []struct{ name, command string }{
-		{manage.Program, quoteForShell(tool) + " --config-file " + quoteForShell(locateManageConfig(dir))},
+		{manage.Program, quoteForShell(tool) + " " + formatManageFlags(dir)},
 		{"openstack", simulate + " openstack"},
 		{"pull-device", simulate + " pull-device"},
 	} {

@@ -1,0 +1,84 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+// Prospect is what [Restorer.Replace] would give one holder of a failed device, once that server is stopped.
+type Prospect struct {
+	Device string            // UUID of the failed device
+	Spare  *hardware.Address // nil if the host has none
+	// IsContested means that the spare is also the prospect of an earlier holder, and cannot serve both.
+	IsContested bool
+	// HasNewHardware means that there is no spare, and that the replacement would wait for hardware in the failed device's place.
+	HasNewHardware bool
+	// Err says why the prospect is unknown.
+	Err error
+}
+
+// FindSpares plans the replacement of the devices with the given UUIDs, and changes nothing. Unlike a dry run of
+// [Restorer.Replace], it accepts servers that are running.
+func (r Restorer) FindSpares(ctx context.Context, host string, devices []string) (prospects []Prospect, err error) {
+	from := r.newSources()
+	site, err := from.readSite(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	order := ReplacementOrder{Host: host, DryRun: true, Audit: store.AuditEntry{Action: store.ActionReplace}}
+	planned := map[string]int{}
+	for i := range site.Devices {
+		d := &site.Devices[i]
+		if !slices.Contains(devices, d.UUID) {
+			continue
+		}
+		for _, h := range site.listHoldings(d) {
+			p := from.findProspect(ctx, order, h, planned)
+			lacksHardware := p.Err == nil && p.Spare == nil && !p.HasNewHardware
+			if lacksHardware && len(planned) > 0 {
+				p = from.findProspect(ctx, order, h, map[string]int{})
+				p.IsContested = p.Spare != nil
+			}
+			p.Device = d.UUID
+			prospects = append(prospects, p)
+		}
+	}
+	return prospects, nil
+}
+
+// findProspect adds the units of a spare to planned.
+func (s sources) findProspect(ctx context.Context, o ReplacementOrder, h holding, planned map[string]int) Prospect {
+	server, _, err := s.readIdleServer(ctx, h.instance)
+	if err != nil {
+		return Prospect{Err: err}
+	}
+	x := &exchangePlanner{evidence: s.newEvidence(ctx, server, o.Host), order: o, planned: planned}
+	x.wantsSpare = true
+	if err := x.readRequests(ctx, h); err != nil {
+		return Prospect{Err: err}
+	}
+	if len(x.requests) == 0 {
+		return Prospect{Err: errNotHeld}
+	}
+	if err := x.readDevice(ctx); err != nil {
+		return Prospect{Err: err}
+	}
+	found, obstacles, err := x.findSpare(ctx)
+	if err != nil {
+		return Prospect{Err: err}
+	}
+	if found != nil {
+		planned[found.plan.Provider] += len(found.plan.Requests)
+		exchange := exchangePlan{spare: found}.describe(found.bound)
+		return Prospect{Spare: &exchange.NewAddress}
+	}
+	_, err = x.planWait(ctx, obstacles)
+	if _, isRefused := errors.AsType[*store.RestoreError](err); isRefused {
+		return Prospect{}
+	}
+	return Prospect{HasNewHardware: err == nil, Err: err}
+}
