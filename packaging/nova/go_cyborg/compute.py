@@ -92,6 +92,13 @@ class LibvirtDriver(driver.LibvirtDriver):
             allocations = devices.omit_bound_devices(allocations, arqs)
         return super()._allocate_mdevs(allocations)
 
+    def _allocate_cyborg_mdevs(self, *args: Any, **kwargs: Any) -> list[str]:
+        """Keep Nova 34 from creating the mediated devices that _start_guest has provided. Earlier releases never do.
+
+        Nova asks libvirt whether a device exists, and libvirt learns of the agent's devices only after a delay.
+        """
+        return []
+
     def _get_guest_config(self, *args: Any, **kwargs: Any) -> Any:
         build = super()._get_guest_config
         call = inspect.signature(build).bind(*args, **kwargs)
@@ -105,7 +112,7 @@ class LibvirtDriver(driver.LibvirtDriver):
         bound = [mdev.uuid for mdev in devices.list_bound_mdevs(arqs)]
         others = [uuid for uuid in call.arguments.get("mdevs") or () if uuid not in bound]
         call.arguments["mdevs"] = self._select_nova_mdevs(instance, others) + bound
-        # Nova attaches nothing unless every handle has the type PCI.
+        # Before release 34, Nova attaches nothing unless every handle has the type PCI.
         call.arguments["accel_info"] = devices.select_arqs(arqs, "PCI")
         guest = build(*call.args, **call.kwargs)
         _disable_managed_mode(guest, devices.list_unmanaged_functions(arqs))

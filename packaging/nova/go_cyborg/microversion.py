@@ -17,35 +17,36 @@ LOG = log.getLogger(__name__)
 MICROVERSION = "2.4"
 
 REQUIREMENTS = (
-    Requirement("nova.accelerator.cyborg:get_client"),
-    Requirement("nova.accelerator.cyborg:_CyborgClient.get_arqs_for_instance", uses=("_client", "get", "ARQ_URL")),
-    Requirement("nova.compute.manager:ComputeManager._get_accel_info", uses=("cyborg", "get_client")),
-    Requirement("nova.compute.manager:ComputeManager._get_bound_arq_resources", uses=("cyborg", "get_client")),
+    Requirement("nova.accelerator.cyborg:_CyborgClient.get_arqs_for_instance", uses=("_call_cyborg",)),
+    Requirement("nova.compute.manager:ComputeManager._get_accel_info", uses=("get_arqs_for_instance",)),
+    Requirement("nova.compute.manager:ComputeManager._get_bound_arq_resources", uses=("get_arqs_for_instance",)),
 )
 
 
-@functools.cache  # a second call must not wrap the client again
+@functools.cache  # a second call must not wrap the method again
 def install() -> None:
-    """Change every client that this process creates from now on."""
-    get_plain_client = cyborg.get_client
+    """Change how this process lists the ARQs of a server. The client's other requests stay as they are."""
+    list_arqs = cyborg._CyborgClient.get_arqs_for_instance
 
-    @functools.wraps(get_plain_client)
-    def get_client(*args: Any, **kwargs: Any) -> Any:
-        client = get_plain_client(*args, **kwargs)
-        adapter = client._client
-        adapter.get = functools.partial(_get, adapter.get, client.ARQ_URL)
-        return client
+    @functools.wraps(list_arqs)
+    def wrapper(client: Any, *args: Any, **kwargs: Any) -> Any:
+        # Nova creates a client for each operation, so no other thread uses this one. Its HTTP adapter is left alone:
+        # Nova 34 connects when the adapter is first read, and handles a failure only within _call_cyborg.
+        client._call_cyborg = functools.partial(_call_at_microversion, client._call_cyborg)
+        try:
+            return list_arqs(client, *args, **kwargs)
+        finally:
+            del client._call_cyborg
 
-    cyborg.get_client = get_client
+    cyborg._CyborgClient.get_arqs_for_instance = wrapper
 
 
-def _get(send: Callable[..., Any], arq_url: str, url: str, **options: Any) -> Any:
-    if url != arq_url:
-        return send(url, **options)
+def _call_at_microversion(call: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
     headers = {**options.get("headers", {}), "OpenStack-API-Version": f"accelerator {MICROVERSION}"}
-    response = send(url, **{**options, "headers": headers})
-    if response.status_code != HTTPStatus.NOT_ACCEPTABLE:
-        return response
+    response, error = call(*args, **{**options, "headers": headers})
+    is_refused = response is not None and response.status_code == HTTPStatus.NOT_ACCEPTABLE
+    if not is_refused:
+        return response, error
     # The refusal is not remembered, so that nova-compute needs no restart when the API is replaced.
     LOG.info("Cyborg's API lacks microversion %s, so all PCI devices are attached in managed mode", MICROVERSION)
-    return send(url, **options)
+    return call(*args, **options)

@@ -20,6 +20,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
+from nova.accelerator import cyborg
 from nova.scheduler import manager, utils
 from nova.scheduler.client import report
 from oslo_log import log
@@ -46,7 +47,7 @@ REQUIREMENTS = (
     Requirement("nova.scheduler.client.report:SchedulerReportClient.get_allocation_candidates"),
     Requirement(f"{_MANAGER}.placement_client.fget", uses=("report_client_singleton",)),
     Requirement("nova.scheduler.client.report:report_client_singleton", uses=("PLACEMENTCLIENT",)),
-    Requirement("nova.accelerator.cyborg:get_device_profile_group_requester_id"),
+    Requirement("nova.accelerator.cyborg:get_device_profile_group_requester_id", parameters=("dp_group_id", "owner")),
 )
 
 Candidate = dict[str, Any]
@@ -132,7 +133,8 @@ def _wrap_claim(claim_resources: Callable[..., Any]) -> Callable[..., Any]:
 
 def _has_accelerators(spec: Any) -> bool:
     groups = spec.requested_resources if "requested_resources" in spec else None
-    return any((group.requester_id or "").startswith("device_profile_") for group in groups or ())
+    prefix = cyborg.get_device_profile_group_requester_id(dp_group_id="", owner=None)
+    return any((group.requester_id or "").startswith(prefix) for group in groups or ())
 
 
 @dataclass(frozen=True)
