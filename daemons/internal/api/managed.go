@@ -14,8 +14,9 @@ type Event string
 const (
 	// RowLeftOut: an invalid row, such as a request with a corrupt attach handle, was omitted from a list.
 	RowLeftOut Event = "row_left_out"
-	// ManagedUnseen: a service read an attach handle with managed = false at a microversion that hides the flag. Nova
-	// then lets the hypervisor rebind the device's driver.
+	// ManagedUnseen: a service read an attach handle with managed = false at a microversion that hides the flag.
+	// nova-compute then lets the hypervisor rebind the device's driver. Nova's other services send the same request, but
+	// use only the UUIDs of the ARQs.
 	ManagedUnseen Event = "managed_unseen"
 	// ListAborted: a list ended early after its status 200 was sent, because the database or the client failed.
 	ListAborted Event = "list_aborted"
@@ -45,8 +46,9 @@ func (c *call) watchManaged(rows []arq.Request) {
 	}
 	c.emitEvent(ManagedUnseen)
 	if c.warnedUsers.addIfNew(c.caller.Context.User) {
-		c.Log.WarnContext(c.request.Context(), "a service reads devices with managed = false below microversion 2.4: it does "+
-			"not see that their host driver must stay; enable go-cyborg's add-on for nova-compute before such devices are used",
+		c.Log.WarnContext(c.request.Context(), "a service reads devices with managed = false below microversion 2.4, "+
+			"which hides that setting; this is harmless for nova-api and nova-conductor, as in a rebuild or a shelve; "+
+			"if nova-compute has ignored the setting for lack of go-cyborg's add-on, cyborg-manage health lists not_attached_as_bound",
 			"user", c.caller.Context.User, "microversion", c.version.String(), "arq", rows[i].UUID)
 	}
 }

@@ -128,6 +128,10 @@ func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 	if n := strings.Count(log.String(), "managed = false"); n != 1 {
 		t.Errorf("the log has %d lines for one user, want 1: %s", n, &log)
 	}
+	// nova-conductor sends such a request in a rebuild, even if nova-compute has the add-on.
+	if want := "harmless for nova-api and nova-conductor"; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %q: %s", want, &log)
+	}
 	if _, err := w.db.ExecContext(t.Context(), `UPDATE attach_handles SET attach_info = '{"bus": "25", "managed": 0}'`); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ func agentOptions(f Facts) []Option {
 		{Name: "enabled_drivers", Kind: List, Default: []string{"fake_driver"}, Decides: true, Help: "drivers to load, in order"},
 		{Name: "libvirt_guest_dir", Default: "/etc/libvirt/qemu", Ours: true, Help: "directory of libvirt's guest definitions, whose PCI functions are withheld from other servers, and which show the devices of a server after the database was restored or lost"},
 		{Name: "nova_config_files", Kind: List, Default: []string{"/etc/nova/nova.conf", "/etc/nova/nova-compute.conf", "/etc/nova/nova.conf.d"}, Ours: true, Help: "configuration files or directories of nova-compute; the agent warns if their [pci] device_spec selects a reported function"},
-		{Name: "require_vfio_driver", Kind: Bool, Default: false, Ours: true, Help: "reserve a function with managed: false while it has no VFIO driver; enable it if Nova obeys managed, which Nova 33 does only with go-cyborg's add-on"},
+		{Name: "require_vfio_driver", Kind: Bool, Default: false, Ours: true, Help: "reserve a function with managed: false while it has no VFIO driver; enable it if Nova obeys managed, which Nova 34 and earlier do only with go-cyborg's add-on"},
 		{Name: "resource_provider_name", Default: f.FQDN, Decides: true, Help: "Placement provider (hypervisor) name of this host; falls back to [DEFAULT] host"},
 		{Name: "resource_provider_startup_retries", Kind: Int, Default: 3, Min: new(0.0), Help: "retries of the resource provider lookup at startup, after 1, 2, 4, ... seconds"},
 	})

@@ -18,7 +18,8 @@ func ListNovaNeeds(o Options) (texts []string) {
 		texts = append(texts, "managed: false in "+strings.Join(rules, " and ")+" needs "+novaAddon+
 			`; an unchanged Nova attaches the function with managed="yes", so libvirt may replace its driver`)
 	}
-	const withoutMdevs = " needs " + novaAddon + "; an unchanged Nova gives a server with a mediated device no accelerator at all"
+	const withoutMdevs = " needs " + novaAddon + "; without it, Nova 33 and earlier give a server with a mediated device " +
+		"no accelerator at all, and Nova 34 keeps a replaced mediated device in its guest"
 	if slices.Contains(o.Enabled, "nvidia_gpu_driver") && len(o.VGPUTypes) > 0 {
 		texts = append(texts, "nvidia_gpu_driver with [gpu_devices] enabled_vgpu_types"+withoutMdevs)
 	}

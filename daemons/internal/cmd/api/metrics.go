@@ -58,7 +58,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "cyborg_api_events_total",
 			Help: "Problems that are not visible in API responses: row_left_out (a list omitted a corrupt row), " +
-				"managed_unseen (a service read a bound ARQ with managed: false below microversion 2.4), " +
+				"managed_unseen (a service read a bound ARQ with managed: false below microversion 2.4, as every rebuild or shelve does), " +
 				"list_aborted (the server or the client cut off a list after its status 200).",
 		}, []string{"event"}),
 	}
