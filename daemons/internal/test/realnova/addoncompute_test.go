@@ -23,18 +23,20 @@ const (
 	mdevType       = "i915-GVTg_V5_4"
 )
 
-// The cases of the add-on divide setAddresses among these uses. The card and the set have managed: false.
+// The cases of the add-on divide setAddresses among these uses. The cards and the set have managed: false.
 var (
-	unmanagedCard = setAddresses[0]
-	mdevParents   = setAddresses[1:3]
-	unmanagedSet  = setAddresses[4:]
+	unmanagedCards = setAddresses[:2]
+	mdevParents    = setAddresses[2:4]
+	unmanagedSet   = setAddresses[4:]
 )
 
 // offerAddonDevices gives a host the devices that need the add-on, until the returned function is called.
 func (c cloud) offerAddonDevices(h *host) (withdraw func()) {
 	rules := "[agent]\nenabled_drivers = fake_driver, pci_driver, nvme_driver, nvidia_gpu_driver, intel_nic_driver, mdev_driver\n[pci]\n"
-	rules += fmt.Sprintf(`device_spec = {"address": %q, "managed": false, "resource_class": "unmanaged", "cleanup_command": [%q]}`+"\n",
-		unmanagedCard, c.installScrubber(h))
+	for _, address := range unmanagedCards {
+		rules += fmt.Sprintf(`device_spec = {"address": %q, "managed": false, "resource_class": "unmanaged", "cleanup_command": [%q]}`+"\n",
+			address, c.installScrubber(h))
+	}
 	for _, address := range unmanagedSet {
 		rules += fmt.Sprintf(`device_spec = {"address": %q, "managed": false, "set": "label:a", "set_size": 4, "cleanup_command": [%q]}`+"\n",
 			address, c.installScrubber(h))
@@ -48,7 +50,8 @@ func (c cloud) offerAddonDevices(h *host) (withdraw func()) {
 			testutil.Must(c.T, os.WriteFile(filepath.Join(directory, name), []byte(content), 0o600))
 		}
 	}
-	h.extraRules, h.extraProviders = rules, 2+len(mdevParents)
+	h.extraRules = rules
+	h.extraProviders = len(unmanagedCards) + len(unmanagedSet)/setSize + len(mdevParents)
 	c.startAgent(h)
 	c.verify()
 	return func() {
@@ -66,8 +69,9 @@ func testComputeAddon(c cloud) {
 	defer c.offerAddonDevices(c.cn1)()
 	defer c.useDriver(c.cn1, "")
 	c.runCase("PageCorrectsTheGuestsOfUnchangedNova", testEnableComputeAddon)
+	c.runLongCase("RemedyDropsTheMdevThatUnchangedNovaKeeps", testReplacedMdevWithoutAddon)
 	withAddon := c.openAddonPage("Enable it in nova-compute")
-	c.useDriver(c.cn1, withAddon.steps.TakeConfig()) // the case above may not be selected
+	c.useDriver(c.cn1, withAddon.steps.TakeConfig()) // the cases above may not be selected
 	withAddon.steps.SkipRest()
 
 	c.runCase("SpawnAndHardRebootAttachAllDevices", testAddonDefinitions)
@@ -75,6 +79,9 @@ func testComputeAddon(c cloud) {
 	c.runCase("ReplacedMdevIsDroppedBesideNovasOwn", testAddonBesideNovaVGPUs)
 	c.runCase("PythonAPIIsAskedAgain", testAddonWithPythonAPI)
 	c.runLongCase("RescueGuestHasNoAccelerators", testAddonRescue)
+	c.runLongCase("RebuildAndUnshelveAttachAllDevices", testAddonAfterRebuildAndUnshelve)
+	c.runLongCase("ReplacementsAreAttached", testAddonAfterReplacement)
+	c.runLongCase("EvacuationAttachesAllDevices", testAddonAfterEvacuation)
 }
 
 // listWantedHostdevs returns what a server's ARQs call for: its PCI functions, Nova's own mdevs, and then Cyborg's.
@@ -82,7 +89,7 @@ func (c cloud) listWantedHostdevs(s *server, novaMdevs ...string) []string {
 	var functions []string
 	mdevs := slices.Clone(novaMdevs)
 	for _, a := range c.readARQs(s) {
-		isUnmanaged := a.address() == unmanagedCard || slices.Contains(unmanagedSet, a.address())
+		isUnmanaged := slices.Contains(unmanagedCards, a.address()) || slices.Contains(unmanagedSet, a.address())
 		switch {
 		case a.HandleType == "MDEV":
 			mdevs = append(mdevs, a.HandleUUID)
@@ -133,11 +140,17 @@ func testEnableComputeAddon(c cloud) {
 	h := c.cn1
 	c.useDriver(h, unchangedDriver)
 	withCard, withMdev := c.create(alice, "unmanaged", h), c.create(bob, "mdev-card", h)
-	c.expectHostdevs(withCard, formatFunction(unmanagedCard, "yes"), formatFunction(c.readARQs(withCard)[1].address(), "yes"))
-	c.expectHostdevs(withMdev)
+	cards := c.readARQs(withCard)
+	c.expectHostdevs(withCard, formatFunction(cards[0].address(), "yes"), formatFunction(cards[1].address(), "yes"))
+	lacksMdev := !c.nova.attachesMdevs()
+	if lacksMdev {
+		c.expectHostdevs(withMdev)
+	} else {
+		c.expectBoundHostdevs(withMdev)
+	}
 	c.startAgent(h) // it reads the definitions at once, and otherwise only in its next period
 	c.waitForOmission(withCard, true)
-	c.waitForOmission(withMdev, true)
+	c.waitForOmission(withMdev, lacksMdev)
 
 	p := c.openAddonPage("Enable it in nova-compute")
 	p.values["SERVER"] = withCard.id
@@ -145,7 +158,7 @@ func testEnableComputeAddon(c cloud) {
 	c.waitForNova(withCard)
 	c.startAgent(h)
 	c.waitForOmission(withCard, false)
-	c.waitForOmission(withMdev, true) // the add-on alone changes no definition
+	c.waitForOmission(withMdev, lacksMdev) // the add-on alone changes no definition
 	c.hardReboot(withMdev, bob)
 	c.startAgent(h)
 	c.waitForOmission(withMdev, false)
@@ -264,17 +277,15 @@ func testAddonBesideNovaVGPUs(c cloud) {
 	old := c.findMdevARQ(s)
 	own = slices.DeleteFunc(h.takeCreatedMdevs(), func(id string) bool { return id == old.HandleUUID })
 	c.expectHostdevs(s, c.listWantedHostdevs(s, own...)...)
-	c.stop(s, alice)
-	c.manage("device", "disable", h.name, old.address(), "--reason", "test")
-	defer c.manage("device", "enable", h.name, old.address())
-	c.manage("device", "replace", h.name, old.address(), "--reason", "test")
+	defer c.replaceCard(s, old.address())()
 	c.hardReboot(s, alice)
-	replacement := c.findMdevARQ(s)
-	testutil.Must(c.T, errorUnless(replacement.address() != old.address(), "the server still has an mdev of %s", old.address()))
 	c.expectHostdevs(s, c.listWantedHostdevs(s, own...)...)
 }
 
 func testAddonWithPythonAPI(c cloud) {
+	if !c.nova.hasCyborg17() {
+		c.T.Skipf("the suite of Nova %d lacks Cyborg 17", c.nova)
+	}
 	h := c.cn1
 	s := c.createWithAgentMdev("vgpu-drive", h)
 	defer c.PythonAPI()()

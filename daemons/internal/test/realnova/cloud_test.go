@@ -60,7 +60,10 @@ type deployment struct {
 	neutron     neutron
 	cn1, cn2    *host
 
-	novaPort, launcherPort int
+	nova     novaRelease
+	novaPort int
+	// The launchers are separate because nova-compute can default to eventlet while the scheduler uses threads.
+	controlLauncher, computeLauncher launcher
 
 	projects map[string]string // project ID by user
 	daemons  map[string]daemon // running Go daemons by name
@@ -91,6 +94,7 @@ func newCloud(t *testing.T, startNeutron func(cloud) neutron) cloud {
 	d.root = peerstack.New(t, peerstack.Config{SerialKeystone: true, ComputeURL: loopbackURL(d.novaPort)})
 	c := cloud{d.root, d}
 	t.Cleanup(c.saveLogs)
+	c.nova = c.readNovaRelease()
 	testutil.Must(c.T, os.CopyFS(c.File(""), os.DirFS("testdata")))
 	c.db = c.MySQL(c.Name + "_cyborg")
 	c.proxy = c.newCyborgProxy()
@@ -101,7 +105,9 @@ func newCloud(t *testing.T, startNeutron func(cloud) neutron) cloud {
 	c.AddService("network", c.neutron.url)
 	glanceURL := c.startStub("v2", answerAsGlance)
 	c.AddService("image", glanceURL)
-	c.startLauncher(glanceURL)
+	c.configureNova(glanceURL)
+	c.controlLauncher = c.startLauncher("scheduler")
+	c.computeLauncher = c.startLauncher("compute")
 	for _, user := range []string{alice, bob} {
 		c.projects[user] = c.AddProject(user)
 		c.AddUser(user, c.projects[user], "member")

@@ -67,6 +67,7 @@ func TestInteropNova(t *testing.T) {
 	c.subtest("Manual", testManual)
 	c.subtest("Repairs", testRepairs)
 	c.expectCleanAudit()
+	c.runLongCase("StoppedLauncherLeavesNoScheduler", testStoppedLauncher)
 }
 
 // TestInteropNeutron runs the manual's page on SmartNIC ports against a real Neutron, and checks its prerequisites.

@@ -59,6 +59,8 @@ type mdev struct {
 	UUID   string `json:"uuid"`
 	Parent string `json:"parent"`
 	Type   string `json:"type"`
+	// IsNoticedLate is set on the card whose mdevs the agent creates. A spawn can come before libvirt learns of those.
+	IsNoticedLate bool `json:"noticed_late"`
 }
 
 func formatNodeName(address string) string {
@@ -161,7 +163,8 @@ func (h *hypervisor) listGuestsAndMdevs() (object, error) {
 			return nil, err
 		}
 		card, id := filepath.Split(filepath.Dir(link))
-		mdevs = append(mdevs, mdev{id, formatNodeName(filepath.Base(card)), filepath.Base(target)})
+		parent := filepath.Base(card)
+		mdevs = append(mdevs, mdev{UUID: id, Parent: formatNodeName(parent), Type: filepath.Base(target), IsNoticedLate: parent == gpuAddress})
 	}
 	return object{"guests": guests, "mdevs": mdevs}, nil
 }

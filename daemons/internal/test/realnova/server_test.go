@@ -45,6 +45,8 @@ var flavors = map[string][]string{
 	"unmanaged":  {"CUSTOM_UNMANAGED", "CUSTOM_PCI"},
 	"vgpu-drive": {"VGPU", "CUSTOM_NVME"},
 	"mdev-card":  {"CUSTOM_MDEV", "CUSTOM_PCI"},
+	"mdev-drive": {"CUSTOM_MDEV", "CUSTOM_NVME"},
+	"mdev-only":  {"CUSTOM_MDEV"},
 }
 
 // server is a Nova server and the state that the test expects of it.

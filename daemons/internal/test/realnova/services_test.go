@@ -14,23 +14,12 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
-
-	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
-
-// novaProcess describes a Nova program to testdata/launcher.py.
-type novaProcess struct {
-	Name    string            `json:"name"`
-	Program string            `json:"program"`
-	Configs []string          `json:"configs"`
-	Args    []string          `json:"args"`
-	Env     map[string]string `json:"env"`
-}
 
 func (c cloud) transportURL() string { return "rabbit://guest:guest@127.0.0.1:5672/" + c.Name }
 
-// startLauncher configures Nova and starts the process that forks its programs.
-func (c cloud) startLauncher(glanceURL string) {
+// configureNova creates Nova's databases and completes nova.conf.
+func (c cloud) configureNova(glanceURL string) {
 	for _, name := range []string{"nova_api", "nova", "nova_cell0"} {
 		c.CreateDatabase(name)
 	}
@@ -52,14 +41,11 @@ endpoint_override = %[6]s
 	for _, section := range []string{"keystone_authtoken", "placement", "service_user"} {
 		c.Append("nova.conf", c.Auth(section, "nova"))
 	}
-	c.launcherPort = testutil.FreePort(c.T)
-	c.Start("launcher", "OS_NOVA_DISABLE_EVENTLET_PATCHING=true",
-		"python3", "-u", "-W", "ignore", c.Dir+"/launcher.py", strconv.Itoa(c.launcherPort), c.Dir)
 }
 
 // startNova creates Nova's schemas and starts all its services.
 func (c cloud) startNova() {
-	c.waitForPort(c.launcherPort, "launcher.out")
+	c.waitForLauncher(c.controlLauncher)
 	schemas := map[string]string{"nova_api": "api_db sync", "nova": "db sync --local_cell", "nova_cell0": "db sync --local_cell"}
 	for name, command := range schemas {
 		c.launch(novaProcess{Name: name, Program: "manage", Args: strings.Fields(command)},
@@ -78,6 +64,8 @@ func (c cloud) startNova() {
 		c.launch(novaProcess{Name: program, Program: program}, "")
 	}
 	c.startNovaAPI("")
+	c.waitForLauncher(c.computeLauncher)
+	c.expectDefaultConcurrency()
 	for _, h := range c.hosts() {
 		c.startCompute(h)
 		c.mapHost(h)
@@ -88,28 +76,6 @@ func (c cloud) startNova() {
 func (c cloud) mapHost(h *host) {
 	c.query(`INSERT INTO $nova_api.host_mappings (cell_id, host)
 		SELECT id, ? FROM $nova_api.cell_mappings WHERE name = 'cell1'`, h.name)
-}
-
-// launch starts or restarts a Nova program with nova.conf followed by extraConfig.
-func (c cloud) launch(p novaProcess, extraConfig string) {
-	c.T.Helper()
-	c.control("kill", p.Name)
-	p.Configs = []string{c.Dir + "/nova.conf", c.Write("nova-"+p.Name+".conf", extraConfig+"\n")}
-	c.Call("", http.MethodPost, loopbackURL(c.launcherPort)+"/start", p)
-}
-
-// control applies "kill", "pause", "resume" or "wait" to a Nova process. "wait" returns the exit code.
-func (c cloud) control(operation, name string) any {
-	c.T.Helper()
-	_, _, response := c.Call("", http.MethodPost, loopbackURL(c.launcherPort)+"/"+operation, object{"name": name})
-	return response["result"]
-}
-
-// whilePaused runs f while a Nova process is stopped by SIGSTOP.
-func (c cloud) whilePaused(name string, f func()) {
-	c.control("pause", name)
-	defer c.control("resume", name)
-	f()
 }
 
 func (c cloud) startNovaAPI(extraConfig string) {

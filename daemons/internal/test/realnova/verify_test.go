@@ -163,7 +163,8 @@ func (c cloud) compareDevices() error {
 	}
 	// A device with a cleanup command is reserved while a server has it.
 	hasNoCleanup := func(device string) bool {
-		return !strings.HasSuffix(device, "_set") && !strings.HasSuffix(device, "_"+unmanagedCard)
+		_, address, _ := strings.Cut(device, "_")
+		return !strings.HasSuffix(device, "_set") && !slices.Contains(unmanagedCards, address)
 	}
 	scrubbed := slices.Compact(slices.DeleteFunc(slices.Sorted(slices.Values(devices)), hasNoCleanup))
 	const drivesInState = "SELECT name FROM devices v JOIN deployables ON v.id = device_id WHERE type = 'NVME' AND device_state "

@@ -14,6 +14,7 @@ from unittest import mock
 import nova.conf
 import nova.filesystem
 import nova.tests
+from nova.compute import task_states
 
 # The package imports all of Nova's fixtures, some of which need libraries that are not installed.
 package = sys.modules["nova.tests.fixtures"] = types.ModuleType("nova.tests.fixtures")
@@ -47,6 +48,12 @@ def create_image(driver: Any, context: Any, instance: Any, *args: Any, **kwargs:
     return False, False
 
 
+def snapshot(driver: Any, context: Any, instance: Any, image_id: str, update_task_state: Callable[..., None]) -> None:
+    """Takes a shelve through its task states, and uploads nothing."""
+    update_task_state(task_state=task_states.IMAGE_PENDING_UPLOAD)
+    update_task_state(task_state=task_states.IMAGE_UPLOADING, expected_state=task_states.IMAGE_PENDING_UPLOAD)
+
+
 def install(call_hypervisor: Callable[..., Any]) -> None:
     def call(operation: str, **body: Any) -> Any:
         try:
@@ -63,8 +70,12 @@ def install(call_hypervisor: Callable[..., Any]) -> None:
             return list(self.read())
 
         def get_device_by_name(self, name: str) -> Any:
-            mdev = self.read()[name]
-            return fake.FakeMdevDevice(name, mdev["type"], mdev["parent"])
+            for short_name, mdev in self.read().items():
+                # Nova 34 appends the parent's address when it looks for a device that Cyborg has just bound.
+                has_long_name = name == short_name + mdev["parent"].removeprefix("pci")
+                if name == short_name or (has_long_name and not mdev["noticed_late"]):
+                    return fake.FakeMdevDevice(name, mdev["type"], mdev["parent"])
+            raise fake.make_libvirtError(fake.libvirtError, f"no node device {name}", fake.VIR_ERR_NO_NODE_DEVICE)
 
     def announce(owner: type, name: str, describe: Callable[..., dict[str, str]]) -> None:
         """Makes a method of libvirt call the hypervisor first."""
@@ -81,6 +92,7 @@ def install(call_hypervisor: Callable[..., Any]) -> None:
     for name, result in RESULTS.items():
         mock.patch(name, return_value=result).start()
     mock.patch(DRIVER + "_create_image", create_image).start()
+    mock.patch(DRIVER + "snapshot", snapshot).start()
     Path(CONF.instances_path).mkdir(parents=True, exist_ok=True)
     nova.filesystem.SYS = str(Path(CONF.state_path, "sys"))
 

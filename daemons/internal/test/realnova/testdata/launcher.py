@@ -1,39 +1,40 @@
-"""Starts and signals Nova's programs on HTTP request. Usage: launcher.py PORT DIRECTORY
+"""Starts and signals Nova's programs on HTTP request. Usage: launcher.py PORT DIRECTORY PROGRAM
 
-Importing Nova takes longer than starting a service, so this process imports it once and forks each program."""
-from nova import monkey_patch
+Importing Nova takes longer than starting a service, so this process imports it once and forks each program.
+They all use eventlet or threads, whichever is the default of PROGRAM in the installed release."""
+import gc
+import importlib
+import sys
 
-monkey_patch.patch()
-monkey_patch.patch = lambda **_: None  # every program calls it again
+PORT, DIRECTORY, PROGRAM = int(sys.argv[1]), sys.argv[2], sys.argv[3]
+
+gc.disable()
+importlib.import_module('nova.cmd.' + PROGRAM)  # this comes first, because eventlet patches the standard library
 
 import contextlib
-import gc
 import http.server
-import importlib
+import inspect
 import json
 import os
 import signal
 import socketserver
-import sys
 import traceback
 from wsgiref import simple_server
 
 import psutil
+from nova import monkey_patch, objects, service
 
-gc.disable()
-from nova import objects
-
+monkey_patch.patch = lambda **_: None  # every program calls it again
 objects.register_all()
-from nova import service
 
 # The managers are left out because they read options at import time.
-for module in ('nova.cmd.compute', 'nova.compute.api', 'nova.compute.resource_tracker', 'nova.virt.fake',
-               'oslo_messaging._drivers.impl_rabbit', 'pymysql'):
+own_modules = ('nova.compute.resource_tracker', 'nova.virt.fake') if PROGRAM == 'compute' else ('pymysql',)
+for module in ('nova.compute.api', 'oslo_messaging._drivers.impl_rabbit', *own_modules):
     importlib.import_module(module)
 gc.freeze()
 gc.enable()
 
-PORT, DIRECTORY = int(sys.argv[1]), sys.argv[2]
+USES_EVENTLET = 'eventlet' in sys.modules and sys.modules['eventlet'].patcher.is_monkey_patched('thread')
 children = {}
 
 
@@ -41,29 +42,45 @@ class APIServer(socketserver.ThreadingMixIn, simple_server.WSGIServer):
     request_queue_size = 64
 
 
+def serve_without_workers(server, serve=service.serve, **_):
+    options = {'no_fork': True} if 'no_fork' in inspect.signature(serve).parameters else {}  # Nova 31 lacks it
+    serve(server, workers=1, **options)
+
+
 def run_program(program, configs, args, env):
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    if USES_EVENTLET:  # the inherited hub shares its epoll descriptor with the launcher
+        sys.modules['eventlet'].hubs.use_hub()
     os.environ.update(env or {}, OS_NOVA_CONFIG_DIR=DIRECTORY)
     sys.argv = ['nova-' + program]
     if program == 'api':
         os.environ['OS_NOVA_CONFIG_FILES'] = ';'.join(['nova-paste.ini', *configs])
-        from nova.wsgi.osapi_compute import application
+        from nova.api.openstack import wsgi_app
+        application = wsgi_app.init_application('osapi_compute')
         return simple_server.make_server('127.0.0.1', int(env['PORT']), application, APIServer).serve_forever()
     if program == 'compute':
         import virt_driver
         virt_driver.install(env['HYPERVISOR'], env['PERIODIC_TASK'])
     if 'FORK_WORKERS' not in os.environ:  # one process per service starts faster
-        serve = service.serve
-        service.serve = lambda server, **_: serve(server, workers=1, no_fork=True)
+        service.serve = serve_without_workers
     sys.argv += ['--config-file=' + path for path in configs] + (args or [])
     return importlib.import_module('nova.cmd.' + program).main()
 
 
 def signal_service(name, number):
-    """Signals a service, and then its workers."""
+    """Sends SIGKILL, SIGSTOP or SIGCONT to a service, and then to its workers."""
     service_process = psutil.Process(children[name])
+    service_process.suspend()  # it must not fork a worker after the list is made
     for process in [service_process, *service_process.children(recursive=True)]:
         with contextlib.suppress(psutil.NoSuchProcess):
             process.send_signal(number)
+
+
+def exit_with_services(*_):
+    """A service with workers starts a session of its own, so it would survive the launcher's process group."""
+    for name in children:
+        signal_service(name, signal.SIGKILL)
+    os._exit(0)
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -101,5 +118,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def resume(self, name):
         signal_service(name, signal.SIGCONT)
 
+    def concurrency(self, name):
+        return 'eventlet' if USES_EVENTLET else 'threads'
 
+
+signal.signal(signal.SIGTERM, exit_with_services)
 http.server.HTTPServer(('127.0.0.1', PORT), Handler).serve_forever()
