@@ -128,6 +128,7 @@ class MdevsTest(unittest.TestCase):
         arqs = [{**make_arq("MDEV", asked_type=self.bound.type), "attach_handle_uuid": self.bound.uuid}]
         driver = compute.LibvirtDriver.__new__(compute.LibvirtDriver)
         driver._host = mock.Mock()
+        driver.virtual_mdevs = set()  # Nova 34 reads it
 
         def start(mdev_type: str, addresses: list[str]) -> Any:
             """Start a guest on a host whose Nova has one mdev type. Without addresses, Nova takes all cards."""

@@ -55,8 +55,7 @@ def run_program(program, configs, args, env):
     sys.argv = ['nova-' + program]
     if program == 'api':
         os.environ['OS_NOVA_CONFIG_FILES'] = ';'.join(['nova-paste.ini', *configs])
-        from nova.api.openstack import wsgi_app
-        application = wsgi_app.init_application('osapi_compute')
+        from nova.wsgi.osapi_compute import application
         return simple_server.make_server('127.0.0.1', int(env['PORT']), application, APIServer).serve_forever()
     if program == 'compute':
         import virt_driver
