@@ -87,7 +87,8 @@ func (e domainDevice) findMode() hardware.Mode {
 
 // isRescueDisk knows the names that Nova gives to the file, logical volume or RBD image from which a rescued server boots.
 func (e domainDevice) isRescueDisk() bool {
-	return strings.HasSuffix(cmp.Or(e.Source.File, e.Source.Dev, e.Source.Name), "disk.rescue")
+	volume := strings.TrimSuffix(e.Source.Dev, "-dmcrypt") // an encrypted volume is attached through its mapping
+	return strings.HasSuffix(cmp.Or(e.Source.File, volume, e.Source.Name), "disk.rescue")
 }
 
 // formatAddress follows libvirt: a number is hexadecimal only with the prefix 0x, and a missing one is 0.

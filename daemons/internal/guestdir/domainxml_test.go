@@ -25,6 +25,8 @@ func TestAttachmentsFollowLibvirtsDefaultsAndNovasNames(t *testing.T) {
 
 		"<disk type='file'><source file='/var/lib/nova/instances/ID/disk.rescue'/></disk>": {IsRescue: true},
 		"<disk type='block'><source dev='/dev/nova/ID_disk.rescue'/></disk>":               {IsRescue: true},
+		"<disk type='block'><source dev='/dev/mapper/ID_disk.rescue-dmcrypt'/></disk>":     {IsRescue: true},
+		"<disk type='block'><source dev='/dev/mapper/ID_disk-dmcrypt'/></disk>":            {},
 		"<disk type='network'><source protocol='rbd' name='vms/ID_disk.rescue'/></disk>":   {IsRescue: true},
 		"<disk type='file'><source file='/disk.rescue/instances/ID/disk'/></disk>":         {},
 	} {
