@@ -25,6 +25,8 @@ type Hardware struct {
 	Drivers map[string]drivers.Factory
 	// SimulatesCleanup replaces each cleanup command, which must have no arguments, by one that clears [Host.Memory].
 	SimulatesCleanup bool
+	// SimulatesMdevs passes the creation and removal of mediated devices to Host.Mdevs. [MdevCards] sets it.
+	SimulatesMdevs bool
 	// Adjust, if not nil, changes the agent before it starts.
 	Adjust func(*agentcmd.Embedding)
 }

@@ -35,6 +35,7 @@ type Host struct {
 	Dir, Sysfs string
 	Drives     *simhost.Host
 	Memory     CardMemory
+	Mdevs      MdevKernel
 	// Hardware.Config, Hardware.Drivers and Hardware.Adjust apply at each start of the agent.
 	Hardware Hardware
 	// BusDown fails the agent's calls while it is set.
@@ -98,6 +99,7 @@ func (h *Host) writeTree() {
 	c.Must(err)
 	c.Must(os.RemoveAll(h.Sysfs))
 	c.Must(recorded.Merge(tree, recorded.Tree{"pci.ids": {Content: []byte(pciIDs)}}, h.Hardware.Files).Expand(h.Sysfs))
+	h.Mdevs.boot(h.Sysfs)
 	h.writeVFIOGroups()
 	for _, card := range h.deadCards {
 		h.applyFailure(card)
@@ -178,6 +180,9 @@ func (h *Host) startAgent(failed func(error)) {
 			Config: cfg, Options: drivers.OptionsOf(cfg), Agent: agent.Config{Logger: c.logger.With("agent", h.Name)},
 			WrapHost: func(host drivers.Host) drivers.Host {
 				host.PCI, host.Machine = cards.TreeWithDrives{Tree: host.PCI, Drives: h.Drives}, h.Name
+				if h.Hardware.SimulatesMdevs {
+					host.PCI = mdevTree{host.PCI, &h.Mdevs}
+				}
 				if h.Hardware.SimulatesCleanup {
 					host.RunCleanup = h.Memory.scrub
 				}

@@ -47,7 +47,12 @@ func (c *Cloud) runCommand(o Operator, p fleet.Problem, command []string) {
 		out = c.Manage(command[1:]...)
 	case command[0] == "cyborg-agent":
 		out = c.findHost(p.Host).runDriveCommand(command[1:]...)
-	case strings.HasPrefix(line, "virsh destroy "), strings.HasPrefix(line, "virsh shutdown "): // the rig's guests are only definitions
+	case strings.HasPrefix(line, "virsh destroy "), strings.HasPrefix(line, "virsh shutdown "):
+		c.findHost(p.Host).Mdevs.StopGuest(last)
+	case strings.HasPrefix(line, "mdevctl stop --uuid "):
+		c.Must(c.findHost(p.Host).Mdevs.Remove(last))
+	case strings.HasPrefix(line, "mdevctl undefine --uuid "):
+		c.Must(os.Remove(c.findHost(p.Host).MdevDefinition(p.Address, last)))
 	case strings.HasPrefix(line, "virsh undefine "):
 		c.Must(os.Remove(filepath.Join(c.findHost(p.Host).guestDir(), last+".xml")))
 	case strings.HasPrefix(line, "openstack resource provider allocation delete "):

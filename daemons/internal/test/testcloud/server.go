@@ -165,10 +165,11 @@ func (s *Server) DefineGuestWith(h *Host, devices ...string) {
 	s.cloud.Must(testutil.WriteGuestDefinition(h.guestDir(), s.ID, devices))
 }
 
-// UndefineGuest removes the server's libvirt definitions from all hosts.
+// UndefineGuest ends the server's guests, and removes their libvirt definitions from all hosts.
 func (s *Server) UndefineGuest() {
 	s.cloud.Helper()
 	for _, h := range s.cloud.hosts {
+		h.Mdevs.StopGuest(s.ID)
 		s.cloud.Must(os.RemoveAll(filepath.Join(h.guestDir(), s.ID+".xml")))
 	}
 }
