@@ -58,9 +58,7 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 		in.FullCensus = a.census.fullDigest
 	}
 	in.Definitions = guests.Definitions
-	if hardware.LacksHeldDevice(slices.Concat(guests.Definitions, guests.Others), storedDevices) {
-		in.OtherDefinitions = guests.Others
-	}
+	in.OtherDefinitions = hardware.SelectOtherDefinitions(guests.Definitions, guests.Others, storedDevices)
 	in.Unreadable = guests.Unreadable
 	in.Notices = notices
 	a.logNewFindings(in.Findings)

@@ -365,7 +365,7 @@ var kinds = []Kind{
 	// The problems of guests.
 	{
 		Code: "not_attached_as_bound", Severity: SeverityWarning,
-		Meaning:   "a server's libvirt domain XML lacks a bound device, or has the wrong `managed` value. Its start is not refused",
+		Meaning:   "a server's libvirt domain XML lacks a bound device, keeps a replaced mediated device, or has the wrong `managed` value. Its start is not refused",
 		Remedy:    "enable the add-on for nova-compute, and hard-reboot the server",
 		Procedure: "operate/troubleshooting.md#a-guest-lacks-a-bound-device",
 	},

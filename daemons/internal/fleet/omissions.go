@@ -12,16 +12,19 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// CodeNotAttached is the problem of a server whose guest does not get a bound device, or gets it in the wrong managed mode.
+// CodeNotAttached is the problem of a server whose guest does not get a bound device, gets it in the wrong managed mode,
+// or keeps a mediated device that is no longer bound to it.
 const CodeNotAttached Code = "not_attached_as_bound"
 
 // omissionLifetime is the number of periods for which an inspection shows omissions. An unchanged host renews it in every tenth.
 const omissionLifetime = 15
 
-// omission is a [hardware.Omission] whose server still holds the attach handle.
+// omission is a [hardware.Omission] or [hardware.SurplusMdev] whose server still holds the attach handle.
 type omission struct {
 	hardware.Omission
 	handle reconcile.Handle
+	// surplus, if set, is the mediated device that the definition has beside that of the handle.
+	surplus string
 }
 
 // addOmissions adds a problem for each omission. Those of one server have one remedy, so views show them together.
@@ -43,18 +46,26 @@ func (s *snapshot) addOmissions(h *Host, stored *store.Host) {
 
 // listOmissions leaves out those that a deletion or a replacement has ended since the last inspection.
 func listOmissions(h *store.Host) (omissions []omission) {
-	if len(h.Hardware.Omissions) == 0 {
+	if len(h.Hardware.Omissions) == 0 && len(h.Hardware.SurplusMdevs) == 0 {
 		return nil
 	}
 	handles := map[string]reconcile.Handle{}
 	for _, handle := range hardware.ListHandles(h.Devices) {
 		handles[handle.UUID] = handle
 	}
+	isHeldBy := func(handle, server string) bool {
+		isServer := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, server) }
+		return slices.ContainsFunc(h.Holders[handles[handle].ID], isServer)
+	}
 	for _, o := range h.Hardware.Omissions {
-		handle := handles[o.Handle]
-		isServer := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, o.Instance) }
-		if slices.ContainsFunc(h.Holders[handle.ID], isServer) {
-			omissions = append(omissions, omission{o, handle})
+		if isHeldBy(o.Handle, o.Instance) {
+			omissions = append(omissions, omission{Omission: o, handle: handles[o.Handle]})
+		}
+	}
+	for _, s := range h.Hardware.SurplusMdevs {
+		if isHeldBy(s.Handle, s.Instance) && !isHeldBy(s.Mdev, s.Instance) {
+			bound := hardware.Omission{Instance: s.Instance, Handle: s.Handle}
+			omissions = append(omissions, omission{Omission: bound, handle: handles[s.Handle], surplus: s.Mdev})
 		}
 	}
 	return omissions
@@ -63,8 +74,10 @@ func listOmissions(h *store.Host) (omissions []omission) {
 func (o omission) describe() string {
 	subject := "the libvirt definition of server " + o.Instance
 	switch {
+	case o.hasSurplus():
+		return subject + " also has the mediated device " + o.surplus + ", which is not bound to it; an unchanged Nova 34 keeps a replaced one"
 	case o.lacksMdev():
-		return subject + " lacks its mediated device " + o.Handle + "; an unchanged Nova gives such a server no accelerator at all"
+		return subject + " lacks its mediated device " + o.Handle + "; before release 34, an unchanged Nova gives such a server no accelerator"
 	case o.lacksDevice():
 		return subject + " lacks this bound device"
 	case o.isWronglyManaged():
@@ -73,7 +86,9 @@ func (o omission) describe() string {
 	return subject + ` has managed="no" although the device is managed, so libvirt does not bind it to a VFIO driver`
 }
 
-func (o omission) lacksDevice() bool { return o.Mode == nil }
+func (o omission) hasSurplus() bool { return o.surplus != "" }
+
+func (o omission) lacksDevice() bool { return o.Mode == nil && !o.hasSurplus() }
 
 func (o omission) lacksMdev() bool { return o.lacksDevice() && o.handle.Type == arq.HandleMDEV }
 
@@ -98,7 +113,7 @@ func (s site) adviseOnOmissions(omissions []omission) remedy.Ways {
 
 	var steps []remedy.Step
 	switch {
-	case has(omission.lacksMdev), has(omission.isWronglyManaged):
+	case has(omission.lacksMdev), has(omission.hasSurplus), has(omission.isWronglyManaged):
 		steps = append(steps, remedy.Do(remedy.ConfigureNova, "enable go-cyborg's add-on for nova-compute on the host, unless that is done"))
 	case has(omission.lacksDevice):
 		steps = append(steps, remedy.Do(remedy.ConfigureNova, "turn off resume_guests_state_on_host_boot in the host's nova.conf, if it is on"))
@@ -111,6 +126,8 @@ func (s site) adviseOnOmissions(omissions []omission) remedy.Ways {
 			shelving.Warning += ", and libvirt must be able to manage them"
 			ways = append(ways, shelving)
 		}
+	} else if has(omission.hasSurplus) { // an unshelve carries nothing over from the former definition
+		ways = append(ways, s.adviseShelving(server)...)
 	}
 	return append(ways, deletion)
 }

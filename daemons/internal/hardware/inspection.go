@@ -17,8 +17,8 @@ type Inspection struct {
 	Findings  []Finding  `json:"findings,omitempty"`
 	// Definitions lists the guests that are defined with PCI functions.
 	Definitions []Definition `json:"definitions,omitempty"`
-	// OtherDefinitions lists the remaining guests, but only while [LacksHeldDevice] holds. Otherwise each new server without
-	// accelerators would cost a complete report.
+	// OtherDefinitions lists the remaining guests that have the mediated device of an attach handle. It lists all of them only
+	// while [LacksHeldDevice] holds, because each new server without accelerators would cost a complete report.
 	OtherDefinitions []Definition `json:"other_definitions,omitempty"`
 	// Unreadable lists the definitions that could not be read, by file name without its extension, or has [AllDefinitions].
 	Unreadable []string `json:"unreadable_definitions,omitempty"`

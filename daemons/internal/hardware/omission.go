@@ -33,6 +33,13 @@ type Omission struct {
 	Mode *Mode `json:"mode,omitempty"`
 }
 
+// SurplusMdev is the mediated device of a stored attach handle that a definition has in addition to all its bound ones.
+type SurplusMdev struct {
+	Instance string `json:"instance_uuid"` // in lower case
+	Mdev     string `json:"mdev_uuid"`
+	Handle   string `json:"handle_uuid"` // one of the bound mediated devices
+}
+
 // Binding is an attach handle that a bound ARQ holds.
 type Binding struct {
 	Instance string // in lower case
@@ -60,25 +67,67 @@ func (in Inspection) WithoutAttachments() Inspection {
 // An instance without a definition has no omissions, because Nova defines a guest only at the end of a build, and undefines it
 // during a hard reboot. Neither has a definition without bindings, such as the leftover of an evacuation.
 func (in Inspection) FindOmissions(bindings []Binding, stored []reconcile.Device) (omissions []Omission) {
+	for _, c := range in.compareDefinitions(bindings, stored) {
+		omissions = append(omissions, c.listOmissions()...)
+	}
+	return omissions
+}
+
+// FindSurplusMdevs takes the arguments of [Inspection.FindOmissions], and skips the same definitions.
+func (in Inspection) FindSurplusMdevs(bindings []Binding, stored []reconcile.Device) (surplus []SurplusMdev) {
+	for _, c := range in.compareDefinitions(bindings, stored) {
+		surplus = append(surplus, c.listSurplusMdevs()...)
+	}
+	return surplus
+}
+
+func (in Inspection) compareDefinitions(bindings []Binding, stored []reconcile.Device) (comparisons []comparison) {
 	bindingsOf := map[string][]Binding{}
 	for _, b := range bindings {
 		if nameDevice(b.Handle) != "" {
 			bindingsOf[b.Instance] = append(bindingsOf[b.Instance], b)
 		}
 	}
-	isStored := map[string]bool{}
-	for _, h := range ListHandles(stored) {
-		isStored[nameDevice(h)] = true
-	}
+	isStored := indexDeviceNames(stored)
 	for _, d := range in.ListAllDefinitions() {
 		if !d.isComparable() {
 			continue
 		}
-		c := newComparison(d, bindingsOf[d.Instance], isStored)
-		omissions = append(omissions, c.listOmissions()...)
+		comparisons = append(comparisons, newComparison(d, bindingsOf[d.Instance], isStored))
 		delete(bindingsOf, d.Instance) // an agent that has read the directory twice may list a guest twice
 	}
-	return omissions
+	return comparisons
+}
+
+// indexDeviceNames returns the results of nameDevice for the attach handles of the devices.
+func indexDeviceNames(stored []reconcile.Device) map[string]bool {
+	isStored := map[string]bool{}
+	for _, h := range ListHandles(stored) {
+		isStored[nameDevice(h)] = true
+	}
+	return isStored
+}
+
+// SelectOtherDefinitions returns the value of [Inspection.OtherDefinitions]. others holds all definitions without PCI functions.
+func SelectOtherDefinitions(withFunctions, others []Definition, stored []reconcile.Device) (selected []Definition) {
+	if len(others) == 0 || LacksHeldDevice(slices.Concat(withFunctions, others), stored) {
+		return others
+	}
+	isStored := indexDeviceNames(stored)
+	for _, d := range others {
+		if slices.ContainsFunc(d.ListMdevs(), func(mdev string) bool { return isStored[mdev] }) {
+			selected = append(selected, d)
+		}
+	}
+	return selected
+}
+
+// ListMdevs returns the UUIDs of the definition's mediated devices, or nil if an older agent has read it.
+func (d Definition) ListMdevs() []string {
+	if d.Attachments == nil {
+		return nil
+	}
+	return d.Attachments.Mdevs
 }
 
 // LacksHeldDevice reports whether a stored attach handle is in use, but is in no definition. Only then can a definition without
@@ -89,10 +138,7 @@ func LacksHeldDevice(definitions []Definition, stored []reconcile.Device) bool {
 		for _, a := range d.Addresses {
 			isDefined[a.String()] = true
 		}
-		if d.Attachments == nil {
-			continue
-		}
-		for _, mdev := range d.Attachments.Mdevs {
+		for _, mdev := range d.ListMdevs() {
 			isDefined[mdev] = true
 		}
 	}
@@ -165,6 +211,21 @@ func (c comparison) listOmissions() (omissions []Omission) {
 		}
 	}
 	return omissions
+}
+
+// listSurplusMdevs returns nothing while a bound mediated device is missing, because the others may then be its predecessors.
+func (c comparison) listSurplusMdevs() (surplus []SurplusMdev) {
+	bound := slices.DeleteFunc(slices.Clone(c.bindings), func(b Binding) bool { return b.Handle.Type != arq.HandleMDEV })
+	isMissing := func(b Binding) bool { return !slices.Contains(c.Attachments.Mdevs, nameDevice(b.Handle)) }
+	if len(bound) == 0 || slices.ContainsFunc(bound, isMissing) {
+		return nil
+	}
+	for _, mdev := range c.Attachments.Mdevs {
+		if c.isStored[mdev] && !c.isBound[mdev] {
+			surplus = append(surplus, SurplusMdev{Instance: c.Instance, Mdev: mdev, Handle: bound[0].Handle.UUID})
+		}
+	}
+	return surplus
 }
 
 // listDevicesLike returns the definition's mediated devices or its PCI functions, whichever kind the binding has.

@@ -161,6 +161,34 @@ func TestOnlyACurrentDefinitionThatDiffersFromItsBindingsHasOmissions(t *testing
 	}
 }
 
+func TestOnlyAStoredMdevBesideAllBoundOnesIsSurplus(t *testing.T) {
+	t.Parallel()
+	type parts = []definitionPart
+	both := parts{withMdev("other-vgpu"), withMdev("vgpu")}
+	surplus := []hardware.SurplusMdev{{Instance: "a", Mdev: "other-vgpu", Handle: "vgpu"}}
+	for _, tc := range []struct {
+		name, bound string
+		definition  parts
+		want        []hardware.SurplusMdev
+	}{
+		{"replaced vGPU is kept", "vgpu", both, surplus},
+		{"replaced vGPU is kept beside a card", "gpu vgpu", append(both, withManaged(gpuBus)), surplus},
+		{"host's clock is slow", "vgpu", append(both, beforeBind), surplus},
+		{"both are bound", "vgpu other-vgpu", both, nil},
+		{"Nova's own vGPU", "vgpu", parts{withMdev("novas"), withMdev("vgpu")}, nil},
+		{"leftover of an evacuation", "", both, nil},
+		{"return to a leftover, of which only the card is bound yet", "gpu", append(both, withManaged(gpuBus)), nil},
+		{"replaced server has not restarted", "vgpu", parts{withMdev("other-vgpu")}, nil},
+		{"rescue", "vgpu", append(both, asRescue), nil},
+		{"older agent", "vgpu", append(both, fromOlderAgent), nil},
+	} {
+		in := hardware.Inspection{OtherDefinitions: []hardware.Definition{defineGuest(tc.definition...)}}
+		if got := in.FindSurplusMdevs(bindHandles(tc.bound)); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}
+
 func TestGuestThatWasRedefinedBetweenTwoReadingsIsComparedOnce(t *testing.T) {
 	t.Parallel()
 	in := hardware.Inspection{Definitions: []hardware.Definition{defineGuest(withManaged(gpuBus))}, OtherDefinitions: []hardware.Definition{defineGuest()}}

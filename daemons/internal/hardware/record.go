@@ -37,6 +37,8 @@ type Status struct {
 	Guests []Guest `json:"guests,omitempty"`
 	// Omissions holds the result of [Inspection.FindOmissions].
 	Omissions []Omission `json:"omissions,omitempty"`
+	// SurplusMdevs holds the result of [Inspection.FindSurplusMdevs].
+	SurplusMdevs []SurplusMdev `json:"surplus_mdevs,omitempty"`
 	// Mismatches holds the result of the last [Census].
 	Mismatches []Mismatch `json:"mismatches,omitempty"`
 	// Damage is set from a failed reading of the stored status until the next inspection.
@@ -59,7 +61,7 @@ type Loss struct {
 
 // IsEmpty reports whether nothing is wrong or acknowledged.
 func (s Status) IsEmpty() bool {
-	if s.Damage != "" || len(s.Omissions) > 0 || len(s.AcknowledgedLinks) > 0 {
+	if s.Damage != "" || len(s.Omissions) > 0 || len(s.SurplusMdevs) > 0 || len(s.AcknowledgedLinks) > 0 {
 		return false
 	}
 	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches)+len(s.Notices) == 0

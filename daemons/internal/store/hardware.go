@@ -117,6 +117,7 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 			return err
 		}
 		next.Omissions = guests.omissions
+		next.SurplusMdevs = guests.surplus
 		if next.RestrictsBinds() { // binds and reports skip their checks on a host without a topology
 			if err := t.createTopology(ctx, host); err != nil {
 				return err
@@ -161,6 +162,9 @@ func digestInspection(text []byte, guests guestFacts) string {
 	}
 	for _, o := range guests.omissions {
 		fmt.Fprintln(hash, o.Instance, o.Handle, o.Mode)
+	}
+	for _, surplus := range guests.surplus {
+		fmt.Fprintln(hash, surplus)
 	}
 	digits := hex.EncodeToString(hash.Sum(nil))
 	return inspectionMarker + digits[len(inspectionMarker):] // the column has no room for more

@@ -17,6 +17,7 @@ func outlastsQuietPeriods(status hardware.Status) bool {
 	rest := status
 	rest.Notices = nil
 	rest.Omissions = nil
+	rest.SurplusMdevs = nil
 	rest.AcknowledgedLinks = nil
 	rest.Findings = slices.DeleteFunc(slices.Clone(status.Findings), hardware.Finding.IsHarmless)
 	return !status.IsEmpty() && rest.IsEmpty()

@@ -13,6 +13,7 @@ type guestFacts struct {
 	// held has the PCI functions that ARQs hold, by lower-case instance UUID. It is empty if no definition has any.
 	held      map[string][]hardware.Address
 	omissions []hardware.Omission
+	surplus   []hardware.SurplusMdev
 }
 
 // readGuestFacts reads nothing if there are no definitions.
@@ -40,5 +41,6 @@ func (t *tx) readGuestFacts(ctx context.Context, host string, in hardware.Inspec
 		}
 	}
 	facts.omissions = in.FindOmissions(bindings, h.Devices)
+	facts.surplus = in.FindSurplusMdevs(bindings, h.Devices)
 	return facts, nil
 }

@@ -20,9 +20,40 @@ const asUnmanaged = `, "managed": false`
 func (w *world) bootWithUnchangedNova(providers []testcloud.Provider, functions ...string) (_ *testcloud.Server, configureNova func()) {
 	s := w.Boot(providers...)
 	s.DefineGuestWith(w.host, functions...)
+	return s, w.keepDefinitions()
+}
+
+// keepDefinitions makes hard reboots useless until the operator configures Nova.
+func (w *world) keepDefinitions() (configureNova func()) {
 	isUnchanged := true
 	w.operator.Intercepts = func(_ fleet.Problem, command []string) bool { return isUnchanged && slices.Contains(command, "reboot") }
-	return s, func() { isUnchanged = false }
+	return func() { isUnchanged = false }
+}
+
+func selectVGPUs(kind string, addresses ...string) string {
+	return "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = " + kind +
+		"\n[vgpu_" + kind + "]\ndevice_addresses = " + strings.Join(addresses, ",") + "\n"
+}
+
+// keepReplacedMdev replaces a server's only device, a vGPU. It then starts the server with both vGPUs, as an unchanged Nova 34 does.
+func (w *world) keepReplacedMdev() (_ *testcloud.Server, configureNova func()) {
+	w.addHost(testcloud.MdevCards(selectVGPUs(testcloud.QuarterType, first, second), first, second))
+	s := w.bootOnFirst()
+	replaced := s.ARQs()[0].Handle.UUID
+	w.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.Status = "SHUTOFF" })
+	w.disableFirst()
+	if out := w.Manage("device", "replace", "cn1", first); out.Code != 0 {
+		w.Fatalf("device replace: %+v, want success", out)
+	}
+	w.settle()
+	w.wantHealth(0)
+
+	s.RunOn(w.host)
+	s.DefineGuestWith(w.host, replaced, s.ARQs()[0].Handle.UUID)
+	w.host.AwaitPeriod()
+	w.Logf("%s", w.wantHealth(3, "WARNING not_attached_as_bound", replaced))
+	w.wantNotAttached(s, true)
+	return s, w.keepDefinitions()
 }
 
 func (w *world) selectProviders(addresses ...string) (providers []testcloud.Provider) {
@@ -56,6 +87,15 @@ var attachmentScenarios = []scenario{
 		s, stopResuming := w.bootWithUnchangedNova(w.selectProviders(first))
 		w.allow(remedy.ConfigureNova, stopResuming)
 		w.expectStart(s, first)
+	}},
+	{"add-on drops a replaced vGPU", "not_attached_as_bound", func(w *world) {
+		s, enableAddOn := w.keepReplacedMdev()
+		w.allow(remedy.ConfigureNova, enableAddOn)
+		w.expectStart(s, second)
+	}},
+	{"server with a replaced vGPU is shelved", "not_attached_as_bound", func(w *world) {
+		w.keepReplacedMdev()
+		w.expectFree(second)
 	}},
 	{"server with an unmanaged port is deleted", "not_attached_as_bound", func(w *world) {
 		w.addHost(describeGPUs(asUnmanaged + `, "physical_network": "physnet1"`))
@@ -96,18 +136,24 @@ func TestMissingVGPUConcernsOnlyItsServerAndEndsWithItsDeletion(t *testing.T) {
 	})
 }
 
+// countRenewals counts the check-ins that take a fourth statement, to renew the inspection.
+func (w *world) countRenewals() *atomic.Int64 {
+	var renewals atomic.Int64
+	w.Conductor.SetDatabaseFault(func(at store.Point) error {
+		if at.Op == "CheckIn" && strings.HasPrefix(at.SQL, "UPDATE go_cyborg_hardware") {
+			renewals.Add(1)
+		}
+		return nil
+	})
+	return &renewals
+}
+
 func TestOmissionOutlastsQuietPeriodsButNotAnAgentWithoutInspections(t *testing.T) {
 	runWorld(t, func(w *world) {
 		w.addHost(describeGPUs(asUnmanaged))
 		s, _ := w.bootWithUnchangedNova(w.selectProviders(first), first)
 		w.host.AwaitQuietPeriod()
-		var renewals atomic.Int64
-		w.Conductor.SetDatabaseFault(func(at store.Point) error {
-			if at.Op == "CheckIn" && strings.HasPrefix(at.SQL, "UPDATE go_cyborg_hardware") {
-				renewals.Add(1)
-			}
-			return nil
-		})
+		renewals := w.countRenewals()
 		before := w.host.CountQuietPeriods()
 		for range 20 {
 			w.NewServer().DefineGuestWith(w.host) // a server without accelerators
