@@ -143,6 +143,16 @@ func (s *Steps) Do(address string, call func() error) error {
 	return call()
 }
 
+// Elapsed returns how long the running step has taken so far. It returns 0 between steps.
+func (s *Steps) Elapsed() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.address == "" {
+		return 0
+	}
+	return time.Since(s.started)
+}
+
 func (s *Steps) setRunning(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,9 +34,11 @@ func (b *Binder) Bind(ctx context.Context, owner string, g Group) ([]string, err
 		return err
 	}
 	var nodes []string
-	err := b.run(ctx, op, func(ctx context.Context, steps *pcibind.Steps) (err error) {
-		nodes, err = b.bind(ctx, steps, op, g)
-		return err
+	err := b.call(ctx, func(ctx context.Context) error {
+		return b.run(ctx, op, func(steps *pcibind.Steps) (err error) {
+			nodes, err = b.bind(ctx, steps, op, g)
+			return err
+		})
 	})
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package vfio
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -54,16 +53,15 @@ type Binder struct {
 	statePath   string
 	runsCleanup bool
 	erasesNVMe  bool
-	calls       sync.WaitGroup // the calls that Close waits for
+	calls       *callTracker
+	recoveries  sync.WaitGroup // the goroutines that Open has left running
 
 	// mu is never held during a call that can wait for a device's lock in the kernel.
-	mu        sync.Mutex
-	lock      io.Closer // nil after Close
-	isClosing bool
-	cancels   map[*context.CancelCauseFunc]bool // of the running calls
-	state     state
-	lastID    bindingID
-	missing   []roster.Missing // the owned functions that the last scan did not find
+	mu      sync.Mutex
+	lock    io.Closer // nil after Close
+	state   state
+	lastID  bindingID
+	missing []roster.Missing // the owned functions that the last scan did not find
 
 	tree             sysfs.FS // remembers the serial numbers
 	checkSerialsOnce sync.Once
@@ -89,7 +87,7 @@ func Open(cfg Config) (*Binder, error) {
 	b.tree = sysfs.New(b.host.sysfs)
 	b.runsCleanup = cfg.RunsCleanup
 	b.erasesNVMe = cfg.ErasesNVMe
-	b.cancels = map[*context.CancelCauseFunc]bool{}
+	b.calls = newCallTracker()
 	if b.lock, err = statedir.Lock(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -106,10 +104,12 @@ func Open(cfg Config) (*Binder, error) {
 	return b, nil
 }
 
-// Close cancels the running calls, waits for those that are not blocked, and unlocks the state directory. Groups stay
-// bound. Later operations return [io/fs.ErrClosed].
+// Close waits for the running calls and unlocks the state directory. It gives up only on a step that the kernel has
+// blocked for 30 seconds, and on the calls that wait for that step. Groups stay bound. Those calls and all later ones
+// return [io/fs.ErrClosed].
 func (b *Binder) Close() error {
-	b.endCalls()
+	b.calls.drain()
+	b.recoveries.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	lock := b.lock

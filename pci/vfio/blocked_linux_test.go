@@ -3,7 +3,6 @@ package vfio_test
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -23,11 +22,17 @@ type blockingKernel struct {
 	isArmed atomic.Bool
 	blocked atomic.Int64
 	release chan struct{}
+
+	unbindTime time.Duration // of every function
 }
 
 func (k *blockingKernel) WriteAttribute(path, text string) error {
 	err := k.Kernel.WriteAttribute(path, text)
-	if filepath.Base(path) == "unbind" && text == gpu && k.isArmed.Load() {
+	if filepath.Base(path) != "unbind" {
+		return err
+	}
+	<-time.After(k.unbindTime)
+	if text == gpu && k.isArmed.Load() {
 		k.blocked.Add(1)
 		<-k.release
 	}
@@ -139,22 +144,6 @@ func TestBlockedRestoreIsFinishedAndSparesTheOwnersOtherGroups(t *testing.T) {
 		r.wantBlocked(r.restoreFirst)
 		r.wantOnlyFirstWithheld()
 		r.endWrite()
-		r.want("nouveau/ nouveau/", "")
-	})
-}
-
-func TestCloseEndsABlockedCallWithoutADeadline(t *testing.T) {
-	withBlockingRig(t, func(r blockingRig) {
-		r.kernel.isArmed.Store(true)
-		result := make(chan error)
-		go func() { result <- r.bindFirst(r.Context()) }()
-		synctest.Wait()
-		r.must(r.Close())
-		if err := <-result; !errors.Is(err, fs.ErrClosed) {
-			r.Errorf("got %v, want ErrClosed", err)
-		}
-		r.endWrite()
-		r.reopen()
 		r.want("nouveau/ nouveau/", "")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-cyborg/cyborg/pci/vfio"
@@ -27,20 +28,12 @@ func blockAndStay(t *testing.T, root string) {
 	r.kernel.isArmed.Store(true)
 	r.restart()
 	r.reopen()
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		defer cancel()
-		for r.kernel.blocked.Load() == 0 && ctx.Err() == nil {
-			runtime.Gosched()
-		}
-	}()
-	if err := r.bindFirst(ctx); !errors.Is(err, vfio.ErrBlocked) {
-		t.Fatalf("got %v, want ErrBlocked", err)
-	}
+	r.wantBlocked(r.bindFirst)
 	r.must(r.Close())
 	fmt.Println("blocked")
 	_, err := io.Copy(io.Discard, os.Stdin)
 	r.must(err)
+	r.endWrite()
 }
 
 // startBlockedProcess returns a process whose Bind of the first GPU for "a" is blocked.
@@ -66,7 +59,7 @@ func (r *rig) startBlockedProcess() *exec.Cmd {
 
 func TestBlockedGroupStaysOwnedInAnotherProcess(t *testing.T) {
 	if root := os.Getenv(rootVariable); root != "" {
-		blockAndStay(t, root)
+		synctest.Test(t, func(t *testing.T) { blockAndStay(t, root) })
 		return
 	}
 	t.Parallel()

@@ -21,6 +21,10 @@ const recoveryLimit = 10 * time.Second
 // Stop the owner's processes first. If one opens the group during the call, the kernel blocks until it is closed, and
 // Restore returns [ErrBlocked] when ctx ends.
 func (b *Binder) Restore(ctx context.Context, owner string) error {
+	return b.call(ctx, func(ctx context.Context) error { return b.restoreOwned(ctx, owner) })
+}
+
+func (b *Binder) restoreOwned(ctx context.Context, owner string) error {
 	var errs []error
 	isTried := map[bindingID]bool{}
 	for {
@@ -32,7 +36,7 @@ func (b *Binder) Restore(ctx context.Context, owner string) error {
 			return errors.Join(append(errs, err)...)
 		}
 		isTried[r.id] = true
-		errs = append(errs, b.run(ctx, newOperation(r), func(_ context.Context, steps *pcibind.Steps) error {
+		errs = append(errs, b.run(ctx, newOperation(r), func(steps *pcibind.Steps) error {
 			return b.restore(steps, r, dropOwner)
 		}))
 	}
@@ -124,7 +128,7 @@ func (b *Binder) restoreInterrupted() {
 		if err := b.host.checkSettled(r.listAddresses(), 0); err != nil {
 			b.host.log.Error("an interrupted vfio operation is still blocked; will restore its drivers afterwards",
 				"address", r.key(), "owner", r.Owner, "error", err)
-			b.calls.Go(func() { b.recoverBinding(context.Background(), r) })
+			b.recoveries.Go(func() { b.recoverBinding(context.Background(), r) })
 			continue
 		}
 		b.recoverBinding(ctx, r)
@@ -132,7 +136,11 @@ func (b *Binder) restoreInterrupted() {
 }
 
 func (b *Binder) recoverBinding(ctx context.Context, r binding) {
-	err := b.run(ctx, newOperation(r), func(_ context.Context, steps *pcibind.Steps) error { return b.undo(steps, r.id) })
+	op := newOperation(r)
+	op.waiting = b.calls.checkOpen // Close need not wait for a recovery that has not begun
+	err := b.call(ctx, func(ctx context.Context) error {
+		return b.run(ctx, op, func(steps *pcibind.Steps) error { return b.undo(steps, r.id) })
+	})
 	switch {
 	case errors.Is(err, fs.ErrClosed): // the next Open tries again
 	case err != nil:
