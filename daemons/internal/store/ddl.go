@@ -14,6 +14,8 @@ type ddl struct {
 	// empty for a change that may be repeated.
 	pending string
 	args    []any
+	// extendsEnum is set for a change that only adds values to an ENUM column.
+	extendsEnum bool
 }
 
 // Queries for [ddl.pending] on MySQL.
@@ -35,47 +37,64 @@ func table(name, options string, parts ...string) ddl {
 }
 
 func addColumn(table, column, definition string) ddl {
-	return ddl{table, "ALTER TABLE " + table + " ADD COLUMN " + column + " " + definition, noColumn, []any{table, column}}
+	return ddl{table: table, sql: "ALTER TABLE " + table + " ADD COLUMN " + column + " " + definition, pending: noColumn, args: []any{table, column}}
 }
 
 func dropColumn(table, column string) ddl {
-	return ddl{table, "ALTER TABLE " + table + " DROP COLUMN " + column, hasColumn, []any{table, column}}
+	return ddl{table: table, sql: "ALTER TABLE " + table + " DROP COLUMN " + column, pending: hasColumn, args: []any{table, column}}
 }
 
-func modifyColumn(table, column, definition string) ddl {
-	return ddl{table: table, sql: "ALTER TABLE " + table + " MODIFY " + column + " " + definition}
+// extendEnum returns the change that gives an ENUM column the values. A column that has them all stays as it is, because it
+// may also have those of a later revision.
+func extendEnum(table, column string, values ...string) ddl {
+	args := []any{table, column}
+	var lacksValue []string
+	for _, value := range values {
+		lacksValue = append(lacksValue, "column_type NOT LIKE ?")
+		args = append(args, "%'"+value+"'%")
+	}
+	return ddl{
+		table:       table,
+		sql:         "ALTER TABLE " + table + " MODIFY " + column + " " + enum(values...) + " NOT NULL",
+		pending:     hasColumn + " AND data_type = 'enum' AND (" + strings.Join(lacksValue, " OR ") + ")",
+		args:        args,
+		extendsEnum: true,
+	}
 }
 
 func addIndex(table, index, column string) ddl {
-	return ddl{table, "CREATE INDEX `" + index + "` ON " + table + " (" + column + ")", noIndex, []any{table, index}}
+	return ddl{table: table, sql: "CREATE INDEX `" + index + "` ON " + table + " (" + column + ")", pending: noIndex, args: []any{table, index}}
 }
 
 func addUnique(table, index, column string) ddl {
-	return ddl{table, "ALTER TABLE " + table + " ADD CONSTRAINT " + index + " UNIQUE (" + column + ")", noIndex, []any{table, index}}
+	return ddl{table: table, sql: "ALTER TABLE " + table + " ADD CONSTRAINT " + index + " UNIQUE (" + column + ")", pending: noIndex, args: []any{table, index}}
 }
 
 func dropIndex(table, index string) ddl {
-	return ddl{table, "DROP INDEX `" + index + "` ON " + table, hasIndex, []any{table, index}}
+	return ddl{table: table, sql: "DROP INDEX `" + index + "` ON " + table, pending: hasIndex, args: []any{table, index}}
 }
 
 // dropOldTable drops a table created by the first revision. The third revision reuses two of the table names, so an old
 // table is recognized by a column that the new one lacks.
 func dropOldTable(name string) ddl {
-	return ddl{name, "DROP TABLE IF EXISTS " + name, hasColumn, []any{"deployables", "accelerator_id"}}
+	return ddl{table: name, sql: "DROP TABLE IF EXISTS " + name, pending: hasColumn, args: []any{"deployables", "accelerator_id"}}
 }
 
 // apply makes the change unless it has been made.
 func (d ddl) apply(ctx context.Context, s *Store) error {
-	return s.changeSchema(ctx, opUpgrade, d.table, func(t *tx) error {
-		if isPending, err := d.isPending(ctx, t); err != nil || !isPending {
-			return err
-		}
-		_, err := t.exec(ctx, d.sql)
-		if err != nil && d.isMade(ctx, t) { // MySQL completes the statement of an interrupted upgrade, perhaps while this one waits
-			return nil
-		}
+	return s.changeSchema(ctx, opUpgrade, d.table, func(t *tx) error { return d.applyIn(ctx, t) })
+}
+
+// applyIn is [ddl.apply] within [Store.changeSchema].
+func (d ddl) applyIn(ctx context.Context, t *tx) error {
+	if isPending, err := d.isPending(ctx, t); err != nil || !isPending {
 		return err
-	})
+	}
+	_, err := t.exec(ctx, d.sql)
+	if err != nil && d.isMade(ctx, t) { // an upgrade that does not share this one's lock may have made it meanwhile
+		return nil
+	}
+	return err
 }
 
 func (d ddl) isPending(ctx context.Context, t *tx) (isPending bool, err error) {

@@ -37,6 +37,7 @@ func TestGalera(t *testing.T) {
 	t.Run("an explicit wsrep_sync_wait is kept", func(t *testing.T) { checkExplicitSyncWait(t, first) })
 	t.Run("locks leave rows unchanged", func(t *testing.T) { checkLocksAreInvisible(t, first, second) })
 	t.Run("an upgrade aborts an open reader", checkUpgradeAbortsReader)
+	t.Run("simultaneous upgrades on one node succeed", func(t *testing.T) { checkSimultaneousUpgrades(t, freshDatabase(t, first)) })
 	for name, build := range scenarios() {
 		t.Run("pairs/"+name, func(t *testing.T) {
 			t.Parallel()

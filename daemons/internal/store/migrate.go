@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"embed"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -44,12 +45,17 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 // PostgreSQL and SQLite support only Head.
 //
 // Services may run meanwhile. If another session holds a table's lock, Upgrade logs that and retries until it is released.
+// Other upgrades may run too; see [tx.withUpgradeLock].
 func (s *Store) Upgrade(ctx context.Context, target string) error {
 	target, err := RevisionNamed(target)
 	if err != nil {
 		return fmt.Errorf("upgrade: %w", err)
 	}
-	if err := s.upgradeTables(ctx, target); err != nil || target != Head {
+	err = s.upgradeTables(ctx, target)
+	for errors.Is(err, errRevisionChanged) {
+		err = s.upgradeTables(ctx, target)
+	}
+	if err != nil || target != Head {
 		return err
 	}
 	if err := s.makeIndexes(ctx); err != nil {
@@ -67,13 +73,13 @@ func (s *Store) upgradeTables(ctx context.Context, target string) error {
 	switch {
 	case from < 0:
 		return newUnknownSchemaError(st.revision)
-	case from >= to:
-		return s.awaitWAL(ctx)
 	case from == 0 && st.hasUnversionedTables():
 		return &SchemaError{"", "the database holds tables (" + strings.Join(st.tables, ", ") +
 			") but no revision; if they are Cyborg's, run cyborg-dbsync stamp with their revision; nothing was changed"}
 	case s.d.name == "mysql":
 		return s.upgradeMySQL(ctx, st, to)
+	case from >= to:
+		return s.awaitWAL(ctx)
 	case from > 0:
 		return &SchemaError{st.revision, "only MySQL databases can be upgraded from it"}
 	case target != Head:
@@ -213,50 +219,6 @@ func (s *Store) createTables(ctx context.Context) error {
 			return err
 		}
 		_, err := t.exec(ctx, "INSERT INTO alembic_version (version_num) VALUES ('"+Head+"')")
-		return err
-	})
-}
-
-// upgradeMySQL applies each revision from the current one to the target. MySQL commits every DDL statement separately,
-// so the stored version is updated only after a revision is complete.
-func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error {
-	if !slices.Contains(st.tables, "alembic_version") {
-		if err := (ddl{table: "alembic_version", sql: versionTable}).apply(ctx, s); err != nil {
-			return err
-		}
-	}
-	before := st.revision
-	for _, r := range revisions[revisionIndex(before):to] {
-		s.log.LogAttrs(ctx, slog.LevelInfo, "Running upgrade "+before+" -> "+r.id+", "+r.title)
-		for _, change := range r.mysql {
-			if err := change.apply(ctx, s); err != nil {
-				return fmt.Errorf("upgrade to %s: %w", r.id, err)
-			}
-		}
-		if err := s.moveVersion(ctx, before, r.id); err != nil {
-			return fmt.Errorf("upgrade to %s: %w", r.id, err)
-		}
-		before = r.id
-	}
-	return nil
-}
-
-func (s *Store) moveVersion(ctx context.Context, from, to string) error {
-	return s.changeSchema(ctx, opUpgrade, "alembic_version", func(t *tx) error {
-		if t.maybeCommitted { // an unacknowledged commit may have updated the version
-			var now string
-			if _, err := t.selectOne(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {
-				return err
-			}
-		}
-		if from == "" {
-			_, err := t.exec(ctx, "INSERT INTO alembic_version (version_num) VALUES (?)", to)
-			return err
-		}
-		n, err := t.exec(ctx, "UPDATE alembic_version SET version_num = ? WHERE version_num = ?", to, from)
-		if err == nil && n != 1 {
-			err = &SchemaError{from, "another upgrade is running; run it again when that has ended"}
-		}
 		return err
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,8 @@ type Store struct {
 	galera atomic.Bool
 	// splitsReads is set once a proxy has sent a read to a replica, or tried to.
 	splitsReads atomic.Bool
+	// warnOfUnlockedUpgrade limits the warning that the server refuses the upgrade's lock.
+	warnOfUnlockedUpgrade sync.Once
 }
 
 // Open connects to a database whose schema is at revision [Head]. It returns a [*SchemaError] or an error of [Connect].

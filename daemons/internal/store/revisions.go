@@ -28,7 +28,7 @@ var revisions = []revision{
 func enum(values ...string) string { return "ENUM('" + strings.Join(values, "','") + "')" }
 
 func deviceTypes(values ...string) []ddl {
-	return []ddl{modifyColumn("devices", "type", enum(values...)+" NOT NULL")}
+	return []ddl{extendEnum("devices", "type", values...)}
 }
 
 // initialTables are the tables of the first revision. The third revision drops them.
@@ -120,9 +120,8 @@ var novaIntegration = []ddl{
 	addIndex("extended_accelerator_requests", "extArqs_instance_uuid_idx", "instance_uuid"),
 	dropIndex("extended_accelerator_requests", "extArqs_device_instance_uuid_idx"),
 	dropColumn("extended_accelerator_requests", "device_instance_uuid"),
-	modifyColumn("extended_accelerator_requests", "state",
-		enum("Initial", "BindStarted", "Bound", "Unbound", "BindFailed", "Deleting")+" NOT NULL"),
-	modifyColumn("attach_handles", "attach_type", enum("PCI", "MDEV", "TEST_PCI")+" NOT NULL"),
+	extendEnum("extended_accelerator_requests", "state", "Initial", "BindStarted", "Bound", "Unbound", "BindFailed", "Deleting"),
+	extendEnum("attach_handles", "attach_type", "PCI", "MDEV", "TEST_PCI"),
 	addUnique("device_profiles", "uniq_device_profiles0uuid", "uuid"),
 	addUnique("device_profiles", "uniq_device_profiles0name", "name"),
 	dropIndex("device_profiles", "uniq_device_profiles0uuid0name"),

@@ -37,7 +37,9 @@ func isSchemaChange(op string) bool { return op == opUpgrade || op == opStamp }
 func (s *Store) changeSchema(ctx context.Context, op, table string, fn func(*tx) error) error {
 	return s.retryWhileLocked(ctx, table, func() error {
 		return s.write(ctx, op, func(t *tx) error {
-			return t.withBriefLockWaits(ctx, func() error { return fn(t) })
+			return t.withUpgradeLock(ctx, func() error {
+				return t.withBriefLockWaits(ctx, func() error { return fn(t) })
+			})
 		})
 	})
 }
@@ -55,7 +57,7 @@ func (s *Store) retryWhileLocked(ctx context.Context, table string, attempt func
 			return err
 		}
 		if time.Since(loggedAt) >= lockLogInterval {
-			s.logLockWait(ctx, table)
+			s.logLockWait(ctx, table, err)
 			loggedAt = time.Now()
 		}
 		if time.Since(start) < migrationTimeout {
@@ -162,7 +164,11 @@ func (d dialect) adviseOnUnknownHolder() string {
 }
 
 // logLockWait logs what a schema change waits for. A search that fails, usually for lack of a privilege, is skipped.
-func (s *Store) logLockWait(ctx context.Context, table string) {
+func (s *Store) logLockWait(ctx context.Context, table string, conflict error) {
+	if errors.Is(conflict, errUpgradeLocked) {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "schema change is waiting for another upgrade; will retry")
+		return
+	}
 	var attributes []slog.Attr
 	if table != "" {
 		attributes = append(attributes, slog.String("table", table))
