@@ -17,10 +17,11 @@ var ErrNoDevice = errors.New("the order names no device")
 
 var (
 	errNotFailed = errors.New("the host reports no failure of the device; to replace it anyway, run cyborg-manage device disable first")
-	errNotHeld   = errors.New("no server holds the device, so there is nothing to replace; for hardware that has failed, run cyborg-manage device retire")
+	errNotHeld   = errors.New("no server holds the device, and it has neither failed nor been disabled; see cyborg-manage device list for the right one")
 )
 
-// selection is the work that a [ReplacementOrder] asks for. Exactly one of its fields is set.
+// selection is the work that a [ReplacementOrder] asks for. At most one of its fields is set. The zero value is that of
+// failed hardware that no server holds.
 type selection struct {
 	open     []holding
 	repeated []store.Substitution
@@ -28,10 +29,11 @@ type selection struct {
 
 // selectionFacts describes what an order names.
 type selectionFacts struct {
-	instance  string // the only holder to serve, if it is set
-	hasDevice bool
-	holdings  []namedHolding       // of all servers
-	earlier   []store.Substitution // for the named devices, and for former ones at the named address
+	instance   string // the only holder to serve, if it is set
+	hasDevice  bool
+	hasFailure bool                 // the card is lost, or a device is unusable or disabled, or its cleanup has failed
+	holdings   []namedHolding       // of all servers
+	earlier    []store.Substitution // for the named devices, and for former ones at the named address
 }
 
 // namedHolding is a holding of a device that an order names.
@@ -41,8 +43,9 @@ type namedHolding struct {
 	hasFailed bool
 }
 
-// decideSelection returns the holdings of failed devices. Without one, the order must repeat an earlier replacement, and is
-// otherwise a mistake. A working device that is held counts as repeated only if it came from that replacement.
+// decideSelection returns the holdings of failed devices. Without one, the order must repeat an earlier replacement or name
+// failed hardware without a holder, and is otherwise a mistake. A working device that is held counts as repeated only if it came
+// from that replacement.
 func decideSelection(f selectionFacts) (selection, error) {
 	isWanted := func(instance string) bool { return f.instance == "" || strings.EqualFold(f.instance, instance) }
 	var selected selection
@@ -75,6 +78,10 @@ func decideSelection(f selectionFacts) (selection, error) {
 		return selection{}, fmt.Errorf("--server: server %s does not hold the device, but server %s does", f.instance, f.holdings[0].instance)
 	case len(f.earlier) > 0:
 		return selection{}, fmt.Errorf("--server: the device was replaced for server %s, not for server %s", f.earlier[0].Instance, f.instance)
+	case f.hasFailure && f.instance != "":
+		return selection{}, fmt.Errorf("--server: server %s does not hold the device, and no other server does", f.instance)
+	case f.hasFailure:
+		return selection{}, nil
 	case f.hasDevice:
 		return selection{}, errNotHeld
 	}
@@ -91,6 +98,7 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 	var addresses []hardware.Address
 	if o.Address != nil {
 		addresses = append(addresses, *o.Address)
+		facts.hasFailure = site.isLost(*o.Address) // its device may have been removed
 	}
 	for i := range site.Devices {
 		d := &site.Devices[i]
@@ -99,6 +107,9 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 			continue
 		}
 		facts.hasDevice = true
+		if site.hasFailed(d) || d.State == reconcile.StateError {
+			facts.hasFailure = true
+		}
 		for _, h := range site.listHoldings(d) {
 			facts.holdings = append(facts.holdings, namedHolding{holding: h, device: d.UUID, hasFailed: site.hasFailed(d)})
 		}
@@ -110,7 +121,8 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 		return selection{}, err
 	}
 	selected, err := decideSelection(facts)
-	if err == nil && o.With != nil {
+	namesOnlyLostCard := o.namesOwnAddress() && !facts.hasDevice && len(selected.repeated) == 0
+	if err == nil && o.With != nil && !namesOnlyLostCard {
 		err = site.checkNewDevice(*o.With, selected.repeated)
 	}
 	if err != nil {
