@@ -160,7 +160,8 @@ func (a *Agent) warnOfBindAfterGap(entry pool.Entry, before, after ownerRecord) 
 	hasNewHolder := entry.State == nvme.Allocated && len(before.Tenancies) == 0 && len(after.Tenancies) > 0
 	if hasGap && hasNewHolder {
 		a.log.Warn("device was bound before it could be cleaned again", "device", entry.Device, "instance", entry.Owner.Instance,
-			"reason", before.Gap.Describe(), "remedy", "if the card was changed, stop the server, disable the device and run cyborg-manage device replace; "+
+			"reason", before.Gap.Describe(), "remedy", "if the card was changed, stop the server, disable the device and run cyborg-manage device replace "+
+				"(without a spare, with --with and the card's own address); "+
 				"then hard-reboot the server and enable the device")
 	}
 }

@@ -19,7 +19,8 @@
 // takes its address meanwhile, it is parked: it moves to a placeholder address at which nothing can be attached.
 //
 // [Register.Vacate] also parks a held device whose address has new hardware. That hardware becomes the successor: a device
-// of its own, which is promised to the holder. A [Retirement] deletes the devices of hardware that is gone or excluded.
+// of its own, which is promised to the holder. A [Declaration] is the only evidence of a new card without a serial number.
+// A [Retirement] deletes the devices of hardware that is gone or excluded.
 //
 // # Machines
 //

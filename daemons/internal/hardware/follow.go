@@ -49,6 +49,7 @@ func (f *follower) buildRegister(r Register) Register {
 	next.Digest = f.digest
 	next.FullDigest = f.fullDigest
 	next.BootID = c.BootID
+	next.IsCensusDue = false
 	next.Functions = f.listRegistrations()
 	next.Retired = f.followRetired(r.Retired)
 	f.keepEndedDisablings(r, &next)

@@ -24,6 +24,8 @@ type Register struct {
 	InspectedBoots []string `json:"inspected_boots,omitempty"`
 	// IsOutdated is set while an operator must identify functions that moved during a boot without a census.
 	IsOutdated bool `json:"outdated,omitempty"`
+	// IsCensusDue is set from a [Declaration] until the next census, because the agent does not know of its mismatches.
+	IsCensusDue bool `json:"census_due,omitempty"`
 	// ChangedAt is when the bus last changed, by the host's clock. It stays while a function is unidentified.
 	ChangedAt time.Time `json:"changed_at,omitzero"`
 	// Functions holds the present functions and the absent ones that still matter, by ascending address.

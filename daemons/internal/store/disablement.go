@@ -87,6 +87,17 @@ func (d disablement) listInstances() (instances []string) {
 	return instances
 }
 
+// listFunctions returns the functions of a disabled device that the disablement covers.
+func (d disablement) listFunctions(device *reconcile.Device) (disabled []hardware.Address) {
+	for _, a := range hardware.ListOwnFunctions(device) {
+		covers := func(p disabledPart) bool { return !hasHandle(device, p.handle) || p.findAddress(device) == a.String() }
+		if d.isEmpty() || slices.ContainsFunc(d.parts, covers) {
+			disabled = append(disabled, a)
+		}
+	}
+	return disabled
+}
+
 func (p disabledPart) findAddress(device *reconcile.Device) string {
 	for _, deployable := range device.Deployables {
 		for _, handle := range deployable.Handles {
@@ -137,9 +148,11 @@ func (t *tx) readDisableReasons(ctx context.Context, f *Fleet) error {
 	}
 	f.DisableReasons = map[string]string{}
 	f.DisabledFor = map[string][]string{}
+	f.DisabledFunctions = map[string][]hardware.Address{}
 	for _, d := range disabled {
 		f.DisableReasons[d.UUID] = byDevice[d.UUID].describe(d)
 		f.DisabledFor[d.UUID] = byDevice[d.UUID].listInstances()
+		f.DisabledFunctions[d.UUID] = byDevice[d.UUID].listFunctions(d)
 	}
 	return nil
 }

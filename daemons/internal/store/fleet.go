@@ -33,11 +33,12 @@ type Fleet struct {
 	// Withholdings holds the rows of the hosts' providers, by UUID. For all hosts, it includes those of removed providers.
 	Withholdings map[string]Withholding
 
-	// The next four maps are filled for [FleetQuery.ForDisplay].
-	EraseWaits     map[string]string    // reason by device UUID
-	ChangedAt      map[string]time.Time // last change of each device that is not clean, by UUID
-	DisableReasons map[string]string    // by device UUID
-	DisabledFor    map[string][]string  // the instances of [Store.DisableForInstance], by device UUID
+	// The next five maps are filled for [FleetQuery.ForDisplay].
+	EraseWaits        map[string]string             // reason by device UUID
+	ChangedAt         map[string]time.Time          // last change of each device that is not clean, by UUID
+	DisableReasons    map[string]string             // by device UUID
+	DisabledFor       map[string][]string           // the instances of [Store.DisableForInstance], by device UUID
+	DisabledFunctions map[string][]hardware.Address // by device UUID; for a set, only its disabled members
 
 	HasExtensions, HasHostStates, HasHardware bool
 
@@ -53,6 +54,8 @@ type Host struct {
 	Hardware Hardware
 	// Tenure is set for [FleetQuery.ForDisplay] if another machine has used the host's name.
 	Tenure *hardware.Tenure
+	// Declarable holds the results of [hardware.Register.ListDeclarable]. It is set for [FleetQuery.ForDisplay] if a held card may be broken.
+	Declarable map[hardware.Address]hardware.Address
 	// TopologyError is set if the stored topology cannot be parsed. The facts then show no conflicts.
 	TopologyError error
 }
@@ -66,7 +69,7 @@ func (s *Store) Fleet(ctx context.Context, q FleetQuery) (f *Fleet, err error) {
 	}
 	err = read(ctx, "Fleet", func(t *tx) error {
 		if f, err = t.readFleet(ctx, q); err == nil && q.ForDisplay {
-			err = errors.Join(t.readErases(ctx, f, q), t.readDisableReasons(ctx, f), t.readTenures(ctx, f, q))
+			err = errors.Join(t.readErases(ctx, f, q), t.readDisableReasons(ctx, f), t.readTenures(ctx, f, q), t.readDeclarable(ctx, f))
 		}
 		return err
 	})

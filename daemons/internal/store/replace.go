@@ -85,38 +85,48 @@ func (t *tx) listSubstitutions(ctx context.Context, devices []string) (all []Sub
 // *[RestoreError] and changes nothing if the successor of a set would have a member that an operator has disabled.
 func (s *Store) VacateDevice(ctx context.Context, host, device string, e AuditEntry) (isDue bool, err error) {
 	err = s.write(ctx, "VacateDevice", func(t *tx) error {
-		record, register, err := t.lockRegister(ctx, host)
-		if err != nil {
-			return err
-		}
-		h, err := t.readWholeDevices(ctx, "d.uuid", device)
-		if err != nil || len(h.Devices) == 0 {
-			return err
-		}
-		state, err := t.readHostState(ctx, host)
-		if err != nil {
-			return err
-		}
-		var isNew bool
-		if isDue, isNew = register.Vacate(&h.Devices[0], record.Status, state.Report.Problems...); !isNew {
-			return nil
-		}
-		kept := hardware.ListKeptMembers(&h.Devices[0], record.Status, state.Report.Problems)
-		if err := t.checkMembersAreEnabled(ctx, host, &h.Devices[0], kept); err != nil {
-			return err
-		}
-		if err := t.saveRegister(ctx, host, register); err != nil {
-			return err
-		}
-		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil { // so that the next period reaches checkCensus
-			return err
-		}
-		return t.appendAudit(ctx, e)
+		isDue, err = t.vacateDevice(ctx, host, device, e)
+		return err
 	})
+	return isDue && err == nil, unwrapRefusal(err)
+}
+
+// unwrapRefusal removes the name of the transaction from a *[RestoreError].
+func unwrapRefusal(err error) error {
 	if refused, isRefused := errors.AsType[*RestoreError](err); isRefused {
-		return false, refused
+		return refused
 	}
-	return isDue, err
+	return err
+}
+
+func (t *tx) vacateDevice(ctx context.Context, host, device string, e AuditEntry) (isDue bool, err error) {
+	record, register, err := t.lockRegister(ctx, host)
+	if err != nil {
+		return false, err
+	}
+	h, err := t.readWholeDevices(ctx, "d.uuid", device)
+	if err != nil || len(h.Devices) == 0 {
+		return false, err
+	}
+	state, err := t.readHostState(ctx, host)
+	if err != nil {
+		return false, err
+	}
+	isDue, isNew := register.Vacate(&h.Devices[0], record.Status, state.Report.Problems...)
+	if !isNew {
+		return isDue, nil
+	}
+	kept := hardware.ListKeptMembers(&h.Devices[0], record.Status, state.Report.Problems)
+	if err := t.checkMembersAreEnabled(ctx, host, &h.Devices[0], kept); err != nil {
+		return false, err
+	}
+	if err := t.saveRegister(ctx, host, register); err != nil {
+		return false, err
+	}
+	if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil { // so that the next period reaches checkCensus
+		return false, err
+	}
+	return true, t.appendAudit(ctx, e)
 }
 
 // checkMembersAreEnabled refuses members that were disabled by their address, because a successor begins enabled.
@@ -129,7 +139,7 @@ func (t *tx) checkMembersAreEnabled(ctx context.Context, host string, d *reconci
 		isOfMember := func(p disabledPart) bool { return hasHandle(d, p.handle) && p.findAddress(d) == member.String() }
 		if slices.ContainsFunc(recorded.parts, isOfMember) {
 			return &RestoreError{Reason: fmt.Sprintf("the new set would have the disabled card at %s; change that card too, or if it works,"+
-				" run cyborg-manage device enable %s %[1]s; then repeat the command", member, host)}
+				" run cyborg-manage device enable %s %[1]s; then repeat the command, for a new card without a serial number with --with %[1]s", member, host)}
 		}
 	}
 	return err

@@ -173,13 +173,7 @@ func (t *tx) listDisabledFunctions(ctx context.Context, d *reconcile.Device) (di
 		return nil, nil
 	}
 	recorded, err := t.readDisablement(ctx, d.UUID)
-	for _, a := range hardware.ListOwnFunctions(d) {
-		covers := func(p disabledPart) bool { return !hasHandle(d, p.handle) || p.findAddress(d) == a.String() }
-		if recorded.isEmpty() || slices.ContainsFunc(recorded.parts, covers) {
-			disabled = append(disabled, a)
-		}
-	}
-	return disabled, err
+	return recorded.listFunctions(d), err
 }
 
 // discardDevice deletes a locked device that has no ARQ, together with its unfinished operations.

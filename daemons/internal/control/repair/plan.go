@@ -33,6 +33,7 @@ type plan struct {
 type parking struct {
 	host, device string
 	audit        store.AuditEntry
+	assumed      *store.NewCard // a declaration that only the rehearsal makes
 }
 
 func (p *plan) hasHandle(handleUUID string) bool {

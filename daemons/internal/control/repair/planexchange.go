@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// exchangePlan is the next step for one holding. It has a spare, a wait, or neither if another command has done the work.
+// exchangePlan is the next step for one holding. It has a spare, a wait, a declaration, or none of them if another command has done the work.
 type exchangePlan struct {
 	result Exchange
 
@@ -27,6 +27,8 @@ type exchangePlan struct {
 
 	wait    *pendingError // for new hardware at the failed device's address
 	parking *parking      // set with wait, if the failed device has yet to make way
+
+	declaration *declaration // never set in a dry run
 }
 
 // describe returns the result of a plan with a spare, given the server's ARQs after it.
@@ -50,6 +52,7 @@ type exchangePlanner struct {
 	requests []arq.Request  // those of the holding
 	failed   *reconcile.Device
 	promised []hardware.Address // see [hardware.Promised]
+	assumed  *store.NewCard     // the declaration that a dry run has skipped
 	result   Exchange
 }
 
@@ -72,7 +75,7 @@ func planExchange(ctx context.Context, from sources, o ReplacementOrder, h holdi
 		return exchangePlan{}, err
 	}
 	if s == nil {
-		return x.planWait(ctx, obstacles)
+		return x.planWithoutSpare(ctx, obstacles)
 	}
 	allocation, err := planMove(x.record, x.server, x.tree, move{from: x.requests[0].DeviceRPUUID, to: s.plan.Provider, bound: s.bound})
 	x.result.NewDevice = s.device.UUID

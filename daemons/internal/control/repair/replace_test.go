@@ -254,10 +254,11 @@ func crashReplace(b scene.Bay, writes int32) (hasCrashed bool) {
 	return crash.writesLeft.Load() <= 0
 }
 
-func replaceWithTool(b scene.Bay, tool manage.Tool) string {
+func replaceWithTool(b scene.Bay, tool manage.Tool, flags ...string) string {
 	var output bytes.Buffer
+	args := []string{"--config-file", b.ConfigFile, "device", "replace", "cn1", failedBay}
 	tool.Main(b.Context(), service.Invocation{
-		Args: []string{"--config-file", b.ConfigFile, "device", "replace", "cn1", failedBay}, Hostname: "operator", Stdout: &output, Stderr: &output,
+		Args: append(args, flags...), Hostname: "operator", Stdout: &output, Stderr: &output,
 	})
 	return output.String()
 }

@@ -103,7 +103,9 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 	for i := range site.Devices {
 		d := &site.Devices[i]
 		hasNamedHardware := o.Address != nil && site.includes(*o.Address, site.listNewHardware(d))
-		if !hasNamedHardware && !slices.Contains(o.Devices, d.UUID) {
+		// A new card also concerns the holders of its virtual functions, if the address has selected only the card's own device.
+		isOnNewCard := o.namesOwnAddress() && site.includes(*o.Address, hardware.ListAddresses(d))
+		if !hasNamedHardware && !isOnNewCard && !slices.Contains(o.Devices, d.UUID) {
 			continue
 		}
 		facts.hasDevice = true

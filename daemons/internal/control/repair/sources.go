@@ -56,6 +56,7 @@ type rehearser interface {
 	restore(ctx context.Context, r store.Restoration) (store.Restored, error)
 	replace(ctx context.Context, r store.Replacement) (store.Restored, error)
 	park(ctx context.Context, p parking) (isDue bool, err error)
+	declareCard(ctx context.Context, c store.NewCard) (isNew bool, err error)
 }
 
 func (r Restorer) newSources() sources {
@@ -74,5 +75,12 @@ func (d dryRun) replace(ctx context.Context, r store.Replacement) (store.Restore
 }
 
 func (d dryRun) park(ctx context.Context, p parking) (isDue bool, err error) {
+	if p.assumed != nil {
+		return d.db.RehearseVacancy(ctx, *p.assumed, p.audit)
+	}
 	return d.db.VacateDevice(store.WithDryRun(ctx), p.host, p.device, p.audit)
+}
+
+func (d dryRun) declareCard(ctx context.Context, c store.NewCard) (isNew bool, err error) {
+	return d.db.DeclareNewCard(store.WithDryRun(ctx), c)
 }

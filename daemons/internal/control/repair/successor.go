@@ -48,7 +48,7 @@ func (x *exchangePlanner) planWait(ctx context.Context, obstacles []string) (exc
 	if !x.isAllowed(slices.Concat(hardware.ListAddresses(x.failed), x.site.listNewHardware(x.failed))) {
 		return exchangePlan{}, refusal
 	}
-	request := parking{host: x.host, device: x.failed.UUID, audit: x.newAuditEntry("waits for the new hardware at " + x.locateNewHardware())}
+	request := parking{host: x.host, device: x.failed.UUID, assumed: x.assumed, audit: x.newAuditEntry("waits for the new hardware at " + x.locateNewHardware())}
 	isDue, err := x.rehearsal.park(ctx, request)
 	if err != nil {
 		return exchangePlan{}, err
@@ -75,13 +75,17 @@ func (x *exchangePlanner) planWait(ctx context.Context, obstacles []string) (exc
 // refuseWithoutSpare takes the obstacles of the devices that fit. If the order names a device, it says what is wrong with that one.
 func (x *exchangePlanner) refuseWithoutSpare(obstacles []string) error {
 	profile := x.requests[0].ProfileName
+	isOwnAddress := x.isAllowed(hardware.ListAddresses(x.failed))
+	lacksMember := x.failed.IsSet() && x.site.findLostCard(x.failed) != nil
 	switch {
 	case x.order.With == nil:
 		return refuse("host %s has no free device that fits device profile %s; install or free one, and repeat the command%s",
 			x.host, profile, formatObstacles(obstacles))
 	case len(obstacles) > 0:
 		return refuseNewDevice(x.host, *x.order.With, strings.Join(obstacles, "; "))
-	case x.isAllowed(hardware.ListAddresses(x.failed)):
+	case isOwnAddress && lacksMember:
+		return refuseNewDevice(x.host, *x.order.With, "its set lacks a member; fit that card too, and repeat the command")
+	case isOwnAddress:
 		return refuseNewDevice(x.host, *x.order.With, "that is the failed device")
 	}
 	return refuseNewDevice(x.host, *x.order.With, "the device there does not fit device profile "+profile)

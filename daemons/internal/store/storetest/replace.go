@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 func testReplaceDevice(t *testing.T, target Target) {
@@ -50,5 +51,30 @@ func testReplaceDevice(t *testing.T, target Target) {
 	f.ok(err)
 	if len(candidate.Holders) != 1 || !candidate.Holders[0].IsReplaced() {
 		t.Errorf("the old drive has the holders %+v, want one replaced bind", candidate.Holders)
+	}
+}
+
+func testDeclareNewCard(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	address := hardware.Address{Bus: 0x1b}
+	card := f.insert(f.cardOnBus(address.Bus))[0]
+	entry := hardware.Entry{Address: address, Identity: pci.Identity{IDs: "10de:20b5"}, Selection: hardware.Selection{By: "pci", HasCleanup: true}}
+	f.ok(f.SaveCensus(f.ctx, f.host, hardware.Census{Functions: []hardware.Entry{entry}}))
+	bound, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], card.Deployables[0]))
+	f.ok(err)
+
+	declared := store.NewCard{
+		Host: f.host, Address: address, Device: card.UUID, Faulty: []hardware.Address{address}, Audit: newAuditEntry(store.ActionReplace, card.UUID),
+	}
+	if isDue, err := f.RehearseVacancy(f.ctx, declared, newAuditEntry(store.ActionReplace, card.UUID)); !isDue || err != nil {
+		t.Errorf("RehearseVacancy() = %t, %v, want true", isDue, err)
+	}
+	for _, want := range []bool{true, false} {
+		if isNew, err := f.DeclareNewCard(f.ctx, declared); isNew != want || err != nil {
+			t.Errorf("DeclareNewCard() = %t, %v, want %t", isNew, err, want)
+		}
+	}
+	if m, _, err := f.FindWrongDevice(f.ctx, []arq.Request{bound}); m == nil {
+		t.Errorf("FindWrongDevice() = nil, %v, want the uncleaned card", err)
 	}
 }

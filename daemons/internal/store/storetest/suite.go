@@ -84,6 +84,7 @@ var cases = []testCase{
 	{"failed binds stay unresolved until a success", testUnresolvedFailures},
 	{"a retired drive returns with its owner", testRetiredDriveReturns},
 	{"a replacement moves an ARQ once", testReplaceDevice},
+	{"a declared card is withheld from its holder", testDeclareNewCard},
 	{"a set is disabled while a member is", testDisabledMembers},
 	{"repairs are audited in their transaction", testRepairsAreAudited},
 	{"a firmware change needs a value that no other host has", testFirmwareChangeNeedsAValueThatNoOtherHostHas},

@@ -107,6 +107,7 @@ type cardChange struct {
 	isSet, isDrive, hasCleanup bool
 	isHeld, stillWorks         bool
 	lacksSerial, changesModel  bool
+	lacksSpare                 bool // the server also holds the first card
 }
 
 func (c cardChange) describeHardware() testcloud.Hardware {
@@ -129,19 +130,22 @@ func (c cardChange) describeHardware() testcloud.Hardware {
 func TestHardwarePagePutsNewHardwareIntoService(t *testing.T) {
 	t.Parallel()
 	changes := map[string]cardChange{
-		"held member":                         {isSet: true, hasCleanup: true, isHeld: true},
-		"held member that works":              {isSet: true, hasCleanup: true, isHeld: true, stillWorks: true},
-		"held member without a cleanup":       {isSet: true, isHeld: true},
-		"free member":                         {isSet: true, hasCleanup: true},
-		"free member that works":              {isSet: true, hasCleanup: true, stillWorks: true},
-		"free member without a serial number": {isSet: true, hasCleanup: true, stillWorks: true, lacksSerial: true},
-		"free card without a serial number":   {hasCleanup: true, lacksSerial: true},
-		"held card beside a free one":         {hasCleanup: true, isHeld: true},
-		"held card for another model":         {hasCleanup: true, isHeld: true, changesModel: true},
-		"free card":                           {hasCleanup: true},
-		"free card for another model":         {stillWorks: true, changesModel: true},
-		"held drive":                          {isDrive: true, isHeld: true},
-		"free drive that works":               {isDrive: true, stillWorks: true},
+		"held member":                                    {isSet: true, hasCleanup: true, isHeld: true},
+		"held member that works":                         {isSet: true, hasCleanup: true, isHeld: true, stillWorks: true},
+		"held member without a cleanup":                  {isSet: true, isHeld: true},
+		"free member":                                    {isSet: true, hasCleanup: true},
+		"free member that works":                         {isSet: true, hasCleanup: true, stillWorks: true},
+		"free member without a serial number":            {isSet: true, hasCleanup: true, stillWorks: true, lacksSerial: true},
+		"free card without a serial number":              {hasCleanup: true, lacksSerial: true},
+		"held member without a serial number or a spare": {isSet: true, hasCleanup: true, isHeld: true, lacksSerial: true},
+		"held card without a serial number or a spare":   {hasCleanup: true, isHeld: true, lacksSerial: true, lacksSpare: true},
+		"held card that works, without a serial number":  {hasCleanup: true, isHeld: true, lacksSerial: true, stillWorks: true},
+		"held card beside a free one":                    {hasCleanup: true, isHeld: true},
+		"held card for another model":                    {hasCleanup: true, isHeld: true, changesModel: true},
+		"free card":                                      {hasCleanup: true},
+		"free card for another model":                    {stillWorks: true, changesModel: true},
+		"held drive":                                     {isDrive: true, isHeld: true},
+		"free drive that works":                          {isDrive: true, stillWorks: true},
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) { runReader(t, change.describeHardware(), change.followPage) })
@@ -149,7 +153,7 @@ func TestHardwarePagePutsNewHardwareIntoService(t *testing.T) {
 }
 
 func (c cardChange) followPage(r reader) {
-	isExample := c.isSet && c.hasCleanup && c.isHeld
+	isExample := c.isSet && c.hasCleanup && c.isHeld && !c.lacksSerial
 	open := func(headings ...string) *manual.Page {
 		p := r.open("repair/hardware.md", headings...)
 		p.IgnoresOutput = !isExample || c.stillWorks
@@ -161,7 +165,9 @@ func (c cardChange) followPage(r reader) {
 	}
 	server := r.NewServer() // without devices, unless it is replaced below
 	r.serverIDs["train-7"] = server.ID
-	if c.isHeld {
+	if c.lacksSpare {
+		server = r.bootNamed("train-7", r.host.Provider(first), provider)
+	} else if c.isHeld {
 		server = r.bootNamed("train-7", provider)
 	}
 	before, err := server.Start()
@@ -175,6 +181,12 @@ func (c cardChange) followPage(r reader) {
 		disabling.IgnoresOutput = !isExample
 		disabling.RunThrough("device disable")
 	}
+	var declaring *manual.Page
+	if c.isHeld && c.lacksSerial {
+		declaring = open("A card without a serial number")
+		declaring.IgnoresOutput = !c.isSet
+		declaring.RunThrough("device disable")
+	}
 	p := open("Change the card")
 	p.RunThrough("server stop")
 	r.changeBootID()
@@ -182,7 +194,9 @@ func (c cardChange) followPage(r reader) {
 	r.settle()
 	p.RunRest()
 
-	if c.isHeld {
+	if declaring != nil {
+		declaring.RunRest()
+	} else if c.isHeld {
 		p = open("Give the new card to its server")
 		if strings.Contains(p.RunThrough("server show"), "Start:   allowed") {
 			p.SkipRest()
