@@ -68,6 +68,9 @@ func (r *Registry) newPlainCodec(t reflect.Type) (argCodec, error) {
 			return mapArgCodec{reg: r}, nil
 		}
 	}
+	if !ours { // times in a map whose keys are not strings
+		return stdlibArgCodec{}, nil
+	}
 	return nil, &TypeError{fmt.Sprintf("a %s that contains versioned objects cannot be encoded as JSON", t)}
 }
 
@@ -154,7 +157,7 @@ func (stdlibArgCodec) decode(d *decoder, v reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(raw, v.Addr().Interface())
+	return unmarshalWithPythonTimes(raw, v)
 }
 
 // timeArgCodec handles times outside objects. Unlike object fields, they keep their microseconds.

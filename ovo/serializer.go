@@ -61,6 +61,9 @@ func (s Serializer) Serialize(_ context.Context, v any) (json.RawMessage, error)
 
 // Deserialize decodes raw into the pointer v. A *any receives the result of [Serializer.Decode], and a *json.RawMessage
 // receives a copy. Other types follow the rules of [Serializer.Append].
+//
+// At any depth, a time.Time accepts a datetime as oslo.messaging sends it, and a time without a zone is UTC. The exception is
+// a field of a type that has its own UnmarshalJSON method. In a string or an any, a datetime stays a string.
 func (s Serializer) Deserialize(ctx context.Context, raw json.RawMessage, v any) error {
 	to := reflect.ValueOf(v)
 	if to.Kind() != reflect.Pointer || to.IsNil() {

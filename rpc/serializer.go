@@ -23,6 +23,9 @@ type Serializer interface {
 
 // JSON is the default serializer. It is encoding/json, except that a number decoded into an any is a [json.Number]
 // with all its digits.
+//
+// It cannot read a Python datetime into a time.Time, because oslo.messaging sends no zone. Nor can it read versioned objects,
+// NaN or Infinity. For these, use [github.com/go-cyborg/cyborg/ovo.Serializer], whose registry may be empty.
 type JSON struct{}
 
 // Serialize implements [Serializer].

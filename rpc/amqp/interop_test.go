@@ -20,6 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -144,11 +145,40 @@ func goClient(t *testing.T, url, dir, suite string) {
 	c.values(ctx)
 	c.failures(ctx)
 	c.casts(ctx)
+	c.datetimes(ctx, tr)
 }
 
 type goCaller struct {
 	t  *testing.T
 	to rpc.Remote
+}
+
+// datetimes checks that Python's datetimes in dictionaries need an ovo.Serializer, and decode with one.
+func (c goCaller) datetimes(ctx context.Context, tr rpc.Transport) {
+	type row struct {
+		CreatedAt time.Time      `json:"created_at"`
+		DeletedAt *time.Time     `json:"deleted_at"`
+		Children  map[string]row `json:"children"`
+	}
+	listRows := rpc.NewMethod[noArgs, []row]("rows", "1.0")
+	_, err := listRows.Call(ctx, c.to, noArgs{})
+	if _, ok := errors.AsType[*time.ParseError](err); !ok {
+		c.t.Errorf("rows with rpc.JSON: got %v, want an error about a time", err)
+	}
+
+	registry, err := ovo.NewRegistry(ovo.DefaultNamespace())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	to := c.to
+	to.Client = rpc.NewClient(tr, rpc.ClientConfig{Serializer: ovo.Serializer{Registry: registry}})
+	defer to.Client.Close(ctx)
+	at := time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)
+	want := []row{{CreatedAt: at, Children: map[string]row{"a": {CreatedAt: at.Truncate(time.Second), DeletedAt: &at}}}}
+	got, err := listRows.Call(ctx, to, noArgs{})
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		c.t.Errorf("rows: %v (-want +got)\n%s", err, diff)
+	}
 }
 
 func (c goCaller) values(ctx context.Context) {

@@ -3,6 +3,7 @@
 usage: peer.py server URL EXCHANGE TOPIC SERVER     serves until its input ends; prints "ready" and, at the end, what was cast
        peer.py client URL EXCHANGE TOPIC SERVER     calls a Go server and prints one JSON object: scenario -> outcome
 """
+import datetime
 import json
 import logging
 import os
@@ -42,6 +43,11 @@ class Plain:
 
     def context(self, context):
         return context
+
+    def rows(self, context):
+        at = datetime.datetime(2026, 1, 2, 3, 4, 5, 6)
+        child = {'created_at': at.replace(microsecond=0), 'deleted_at': at.replace(tzinfo=datetime.timezone.utc)}
+        return [{'created_at': at, 'deleted_at': None, 'children': {'a': child}}]
 
     def nothing(self, context):
         return None
