@@ -51,7 +51,7 @@
 //	map[T]struct{}                 Set
 //	any                            raw values, kept as they are
 //
-// Embedded structs are base classes: their cells come last on the wire. Embedding [List] makes a list object.
+// Embedded structs are base classes: their cells come last on the wire. A list object embeds both [Base] and [List].
 //
 // # Using objects
 //
@@ -60,6 +60,9 @@
 // marks the field changed even if the value is the same; modifying a slice or map in place does not. Unset, null and
 // the zero value are distinct states. Value returns the zero value for all three, while Get also reports whether there
 // is a value.
+//
+// With fmt and slog, a cell shows its value, <null> or <unset>. Print whole objects and sensitive fields through
+// [Registry.View], which masks passwords as Python does. encoding/json refuses both cells and objects.
 //
 // Where a value has type any, it uses the value model, which has one Go type for each Python type: nil, bool, int64,
 // *big.Int, float64, string, time.Time, netip.Addr, netip.Prefix, []any, [Tuple], [*Set], [*Dict] and [Object].

@@ -3,6 +3,7 @@ package ovo
 import (
 	"context"
 	"iter"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -331,7 +332,7 @@ func (m cloner) cloneValue(r *Registry, value any) (any, error) {
 }
 
 // String formats the object as Python does: "Name(field=value,…)", sorted by field. Unset fields and values that print
-// as nothing appear as <?>.
+// as nothing appear as <?>. Passwords in a SensitiveString are masked.
 func (v View) String() string {
 	names := v.c.fieldNames()
 	for i, name := range names {
@@ -339,6 +340,9 @@ func (v View) String() string {
 	}
 	return v.c.name + "(" + strings.Join(names, ",") + ")"
 }
+
+// LogValue implements [slog.LogValuer] with the text of [View.String].
+func (v View) LogValue() slog.Value { return slog.StringValue(v.String()) }
 
 func (v View) fieldText(f *field) string {
 	const unknown = "<?>"
