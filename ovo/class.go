@@ -118,7 +118,7 @@ func NewClass[X any](name string, h History, opts ...Option) *Class {
 		opt(c)
 	}
 	if _, ok := any((*X)(nil)).(Object); !ok || c.goType.Kind() != reflect.Struct {
-		c.addError("%s is not a struct that embeds ovo.Base", c.goType)
+		c.addError("%s is not a struct that embeds ovo.Base%s", c.goType, suggestBase(c.goType))
 		return c
 	}
 	c.create = func() slot { return slotOf(new(X)) }

@@ -132,9 +132,17 @@ func suggestType(t reflect.Type) string {
 		}
 	}
 	if use == "" {
-		return ""
+		return suggestBase(t)
 	}
 	return ": use " + use
+}
+
+// suggestBase returns a hint if t embeds [List], or "". t must not be an object.
+func suggestBase(t reflect.Type) string {
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[listCell]()) {
+		return ": embed ovo.Base next to ovo.List"
+	}
+	return ""
 }
 
 // scalarTypes returns the wire types allowed for a scalar Go type, or nil if there are none.

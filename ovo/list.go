@@ -2,8 +2,8 @@ package ovo
 
 import "reflect"
 
-// List is embedded in a struct to make it a list object, like Python's ObjectListBase. X is the struct type of the
-// members. The wire field is "objects"; it is always set and empty by default.
+// List is embedded in a struct, next to [Base], to make it a list object, like Python's ObjectListBase. X is the struct type
+// of the members. The wire field is "objects"; it is always set and empty by default.
 type List[X any] struct {
 	objects []*X
 	s       state

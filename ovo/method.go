@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // methodSet describes a class's remotable methods, which are declared as a struct of functions.
@@ -114,13 +115,16 @@ func (m *method) matchSignature() error {
 	}
 	if m.instance {
 		if self := next(); self == nil || !m.set.class.isSelf(self) {
-			return fmt.Errorf("the second parameter is not a *%s", m.set.class.name)
+			return fmt.Errorf("the second parameter is not a *%s: add it, or declare a class method as %s(cls, context, ...)", m.set.class.name, m.sig.name)
 		}
 	}
 	for _, p := range m.wireParams() {
 		p.goType = next()
 		if p.goType == nil {
-			return fmt.Errorf("no Go parameter for %s", p.name)
+			return fmt.Errorf("no Go parameter for %s%s", p.name, m.suggestContext())
+		}
+		if p.goType == reflect.TypeFor[context.Context]() {
+			return fmt.Errorf("parameter %s is a second context.Context%s", p.name, m.suggestContext())
 		}
 		var err error
 		if p.codec, err = m.set.class.reg.newArgCodec(p.goType); err != nil {
@@ -132,9 +136,26 @@ func (m *method) matchSignature() error {
 		m.params = append(m.params, p)
 	}
 	if in != t.NumIn() {
-		return fmt.Errorf("the Go function has %d more parameters than the Python signature", t.NumIn()-in)
+		return fmt.Errorf("the Go function has %d more parameters than the Python signature%s", t.NumIn()-in, m.suggestContext())
 	}
 	return m.matchResults()
+}
+
+// suggestContext returns a hint if the signature has a context after self, or none after cls. Otherwise it returns "".
+func (m *method) suggestContext() string {
+	second := ""
+	if len(m.sig.params) > 1 {
+		second = m.sig.params[1].name
+	}
+	hasContext := slices.Contains([]string{"context", "ctxt", "ctx"}, second)
+	switch {
+	case m.instance && hasContext:
+		return ": every parameter after self is sent as an argument, so remove " + second + " from the tag; " +
+			"if a Python peer's remotable method has it, give it a Go parameter of type any instead"
+	case !m.instance && !hasContext:
+		return ": declare a class method as " + m.sig.name + "(cls, context, ...)"
+	}
+	return ""
 }
 
 // wireParams lists the parameters that are sent.

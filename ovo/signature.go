@@ -36,7 +36,7 @@ func parseSignature(line string) (*signature, error) {
 	name, rest, ok := strings.Cut(line, "(")
 	s := &signature{line: line, name: strings.TrimSpace(name), ann: map[string]string{}}
 	if !ok || !isIdentifier(s.name) {
-		return nil, fmt.Errorf("signature %q: want name(parameters)", line)
+		return nil, fmt.Errorf("signature %q: want name(parameters), without def and the final colon", line)
 	}
 	items, rest, err := splitItems(rest)
 	if err != nil {
