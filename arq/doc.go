@@ -36,6 +36,9 @@
 // does. [Handle.Hostdev] converts a PCI handle for a hypervisor driver, and [Handle.HostdevXML] returns the libvirt
 // element for a PCI or MDEV handle.
 //
+// If the handle comes from the REST API, first call [github.com/go-cyborg/cyborg/client.Client.Negotiate]. Below 2.4, a card
+// with managed: false gets the default, so libvirt would unbind a driver that must stay bound.
+//
 // All types are plain values; nothing here keeps state, logs or starts a
 // goroutine. Texts and rules follow Cyborg 17.0.0 and the specification "Support
 // VFIO variant driver managed mode".

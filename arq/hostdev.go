@@ -16,7 +16,7 @@ type Hostdev struct {
 }
 
 // Hostdev converts a PCI attach handle. It returns an *[InfoError] for another handle type, an incomplete address or a
-// managed value that is not a JSON boolean.
+// managed value that is not a JSON boolean. For a handle from the REST API, see [Handle.HostdevXML].
 func (h Handle) Hostdev() (Hostdev, error) {
 	if h.Type != HandlePCI {
 		return Hostdev{}, &InfoError{Text: h.Info.raw, Reason: fmt.Sprintf("attach type %s is not a PCI device", h.Type)}
@@ -50,6 +50,9 @@ func (d Hostdev) XML() string {
 // HostdevXML returns the libvirt domain XML element that assigns the handle of a [Bound] request to a guest: a PCI
 // function, or the mediated device with the handle's UUID. The managed key applies only to PCI functions. Other handle
 // types and invalid values result in an *[InfoError].
+//
+// A missing managed key means managed='yes'. The REST API omits the key below [MicroversionMetadata], so negotiate the
+// microversion before you read the handle.
 func (h Handle) HostdevXML() (string, error) {
 	switch h.Type {
 	case HandlePCI:

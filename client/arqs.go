@@ -106,6 +106,8 @@ func (c *Client) sendPatch(ctx context.Context, patch map[string][]patchOperatio
 
 // WaitForBind polls ARQs after [Client.Bind] and returns them in the given order once all are bound. It returns a
 // *[BindError] if a bind failed or was never started. Limit the wait with ctx.
+//
+// The attach handles have their managed mode only if the client comes from [Client.Negotiate], or requests microversion 2.4.
 func (c *Client) WaitForBind(ctx context.Context, uuids ...string) ([]arq.View, error) {
 	delays := backoff.Policy{Initial: 100 * time.Millisecond, Max: 2 * time.Second}
 	var bound []arq.View

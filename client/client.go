@@ -23,7 +23,8 @@ type Client struct {
 	version     arq.Microversion
 }
 
-// New returns a client for the accelerator service in the catalog of an authenticated provider.
+// New returns a client for the accelerator service in the catalog of an authenticated provider. It requests microversion
+// 2.0, at which attach handles lack their managed mode, so call [Client.Negotiate] next.
 func New(provider *gophercloud.ProviderClient, opts gophercloud.EndpointOpts) (*Client, error) {
 	if provider == nil || provider.EndpointLocator == nil {
 		return nil, fmt.Errorf("find the %s endpoint: the provider has no service catalog; authenticate it or use NewAt", serviceType)
@@ -37,7 +38,7 @@ func New(provider *gophercloud.ProviderClient, opts gophercloud.EndpointOpts) (*
 }
 
 // NewAt returns a client for the API at endpoint. The /v2 suffix of endpoint is optional. If provider is nil, the
-// client sends no token; use this with cyborg-standalone.
+// client sends no token; use this with cyborg-standalone. As after [New], call [Client.Negotiate] next.
 func NewAt(provider *gophercloud.ProviderClient, endpoint string) *Client {
 	if provider == nil {
 		provider = &gophercloud.ProviderClient{}
@@ -66,6 +67,8 @@ func (c *Client) Microversion() arq.Microversion { return c.version }
 // Negotiate returns a copy of the client that uses the highest microversion supported by both the server and this
 // package. If servers of different releases share the endpoint, call [Client.WithMicroversion] instead, and pass the
 // highest microversion of the oldest server.
+//
+// Below [arq.MicroversionMetadata], every attach handle appears to be managed, even that of a card with managed: false.
 func (c *Client) Negotiate(ctx context.Context) (*Client, error) {
 	var document Version
 	if err := c.WithMicroversion(arq.MicroversionMin).sendRequest(ctx, http.MethodGet, "", nil, expectKey("max_version", &document)); err != nil {

@@ -2,6 +2,9 @@
 //
 //	go run ./examples/libvirt-hostdev              use the built-in API response
 //	go run ./examples/libvirt-hostdev answer.json  read a response from a file
+//
+// Request that response at microversion 2.4: call Negotiate on a client.Client, or send "OpenStack-API-Version: accelerator 2.4".
+// Older versions omit managed, which defaults to true, so libvirt would unbind a driver that must stay bound.
 package main
 
 import (
@@ -13,8 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// answer is an excerpt of the response to GET /v2/accelerator_requests?instance=UUID at microversion 2.4. Older
-// versions omit managed, which defaults to true, so libvirt would unbind a driver that must stay bound.
+// answer is an excerpt of the response to GET /v2/accelerator_requests?instance=UUID at microversion 2.4.
 const answer = `{"arqs": [
   {"uuid": "5f0f2e7c-53a1-4b6c-8d5e-0d8c1c1b7a01", "state": "Bound",
    "attach_handle_type": "PCI", "attach_handle_uuid": "a3c1c7de-2f55-4f43-9a3e-5f4f6a1d0b01",
