@@ -2,10 +2,14 @@
 // A pure function computes a plan, and a [Runner] applies it through two small interfaces. The package does not need a
 // running Cyborg.
 //
-// Most callers need only [FromPCI] and [Runner.Run]:
+// Most callers need only [FromPCI], [ApplyManaged] and [Runner.Run]:
 //
+//	applied, err := reconcile.ApplyManaged(ctx, db, host, discovered) // a run never changes a stored managed mode
+//	if err != nil {
+//		return err
+//	}
 //	runner := &reconcile.Runner{Store: db, Placement: placement.New(client, placement.Config{})}
-//	result, err := runner.Run(ctx, host, reported)
+//	result, err := runner.Run(ctx, host, applied.Report)
 //
 // [FromPCI] builds a report from a selection of package pci. Programs that keep their own inventory and have no
 // Placement use [DiffInventory]; its example shows both.

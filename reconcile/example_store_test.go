@@ -138,6 +138,26 @@ func (s *documentStore) Remove(_ context.Context, device *reconcile.Device) erro
 	})
 }
 
+// UpdateAttachInfo makes the store a [reconcile.ManagedStore] too.
+func (s *documentStore) UpdateAttachInfo(_ context.Context, u reconcile.InfoUpdate) error {
+	return s.transact(func(d *document) error {
+		p := d.findDeployable(u.Deployable.ID, u.Deployable.UpdatedAt)
+		if p == nil {
+			return reconcile.ErrStale
+		}
+		for i := range p.Handles {
+			h := &p.Handles[i]
+			isUnchanged := h.ID == u.Handle.ID && h.Info == u.Handle.Info
+			isTaken := u.RequireUnallocated && h.Held()
+			if isUnchanged && !isTaken {
+				h.Info = u.To
+				return nil
+			}
+		}
+		return reconcile.ErrStale
+	})
+}
+
 // A program with its own store reports a card, gives it a trait, repeats the report and removes the card.
 func ExampleStore() {
 	check := func(err error) {
@@ -148,7 +168,8 @@ func ExampleStore() {
 	service := &memory.Placement{} // or placement.New for the real service
 	_, err := service.CreateProvider("", "compute-1", "")
 	check(err)
-	runner := &reconcile.Runner{Store: &documentStore{text: []byte("{}")}, Placement: service}
+	db := &documentStore{text: []byte("{}")}
+	runner := &reconcile.Runner{Store: db, Placement: service}
 
 	card := pci.Device{Address: pci.Address{Bus: 0x25}, VendorID: "10de", ProductID: "25b6", Class: pci.NewClass(0x030200)}
 	for _, rule := range []string{`{}`, `{"traits": "fast"}`, `{"traits": "fast"}`, `{"vendor_id": "8086"}`} {
@@ -156,7 +177,9 @@ func ExampleStore() {
 		check(err)
 		report, err := reconcile.FromPCI("compute-1", pci.Selector{Spec: spec}.Select([]pci.Device{card}))
 		check(err)
-		result, err := runner.Run(context.Background(), "compute-1", report)
+		applied, err := reconcile.ApplyManaged(context.Background(), db, "compute-1", report) // a run never changes a managed mode
+		check(err)
+		result, err := runner.Run(context.Background(), "compute-1", applied.Report)
 		check(err)
 		for _, outcome := range result.Devices {
 			fmt.Print(outcome.Verdict, " ", outcome.Err, ", ")

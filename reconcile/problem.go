@@ -55,8 +55,8 @@ const (
 	// functions are free, enabled and readable. The old devices are kept and fully reserved. If a complete set of the same
 	// class and size waits only for this stored set, Stored and Reported list their members, separated by ", ".
 	ReasonSetWaiting ProblemReason = "set_waiting"
-	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
-	// update changes it.
+	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. No report changes it, even
+	// on a free card. Call [ApplyManaged] before each run, as its example shows; with [DiffInventory], store the updates of [Managed].
 	ReasonManaged ProblemReason = "managed_conflict"
 	// ReasonInfo: a stored attach_info is invalid; it is left unchanged.
 	ReasonInfo ProblemReason = "invalid_attach_info"

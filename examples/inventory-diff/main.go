@@ -1,4 +1,6 @@
 // Inventory-diff compares a host's stored devices with the currently selected devices and prints the changes.
+//
+// A plan never changes the managed mode of a stored device. If your rules set managed, first call [reconcile.ApplyManaged].
 package main
 
 import (
