@@ -98,13 +98,7 @@ func (a *Agent) saveFact(ctx context.Context, kind string, fact any) error {
 }
 
 func (a *Agent) inspect(scan busScan, roles map[pci.Address]hardware.Role) (in hardware.Inspection) {
-	for _, d := range scan.present {
-		if r, isWatched := roles[d.Address]; isWatched && d.Parent != nil {
-			parent := roles[*d.Parent]
-			parent.IsReported = parent.IsReported || r.IsReported
-			roles[*d.Parent] = parent
-		}
-	}
+	hardware.AddParentRoles(roles, scan.present)
 	checker := a.newChecker()
 	checker.HostFunctions = hardware.ListHostFunctions(scan.present, roles)
 	functions := listUnscanned(scan, roles)

@@ -69,6 +69,7 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 	addSkippedFunctions(h, tree)
 	state.apply(h, reported, findUnusable(cfg, tree, state.devices, reported))
 	explainLayoutChanges(h, state.devices, reported)
+	h.Warnings = append(h.Warnings, describeNarrowLinks(tree, state.devices, reported)...)
 	if d.replay != nil { // after the last access to the tree
 		h.Warnings = append(h.Warnings, d.replay.ListGaps()...)
 	}
