@@ -78,8 +78,8 @@ func TestWaitIsReadAsItWasWritten(t *testing.T) {
 		if got := parseWait(text); got != want {
 			t.Errorf("parseWait(%q) = %+v, want %+v", text, got, want)
 		}
-		if got := describeWait(text); got != "the "+text {
-			t.Errorf("describeWait(%q) = %q, want only an article added", text, got)
+		if got := describeWait(text); got != "the "+strings.TrimSuffix(text, "; act") {
+			t.Errorf("describeWait(%q) = %q, want an article added, and the advice left to the remedy", text, got)
 		}
 	}
 }

@@ -86,7 +86,8 @@ func TestOverviewOfALargeFleetIsSmallAndShowsTroubledHostsFirst(t *testing.T) {
 	o.Hosts[5000].Devices = slices.Repeat(o.Hosts[5000].Devices, 2000)
 	var page bytes.Buffer
 	templates := template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
-	testutil.Must(t, templates.ExecuteTemplate(&page, "overview.html", buildOverview(o, nil).Body))
+	s := &site{fleet: &fleet.Reader{}}
+	testutil.Must(t, templates.ExecuteTemplate(&page, "overview.html", s.buildOverview(t.Context(), o, nil).Body))
 	if text := page.String(); len(text) > 64<<10 || !strings.Contains(text, "host-5000") || !strings.Contains(text, "1–48 of 10,000") {
 		t.Errorf("%d bytes:\n%.20000s", len(text), text)
 	}
