@@ -2,7 +2,6 @@ package manage_test
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +25,7 @@ func (c cloud) runWithFault(line, statement string) {
 		return observe(at)
 	}
 	var out strings.Builder
-	args := slices.Concat([]string{"--config-file", c.ConfigFile}, strings.Fields(line))
+	args := c.AddConfigFlags(c.ConfigFile, strings.Fields(line)...)
 	if code := tool.Main(c.Context(), service.Invocation{Args: args, Hostname: "operator", Stdout: &out, Stderr: &out}); code != 1 {
 		c.Errorf("%s: exit code %d, want 1:\n%s", line, code, out.String())
 	}

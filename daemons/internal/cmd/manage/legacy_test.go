@@ -52,7 +52,7 @@ func (w *toolCloud) run(args ...string) (code int, stdout, stderr string) {
 		file = w.writeConfigWithoutBus()
 	}
 	var out, problems bytes.Buffer
-	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: "operator", Stdout: &out, Stderr: &problems}
+	v := service.Invocation{Args: w.AddConfigFlags(file, args...), Hostname: "operator", Stdout: &out, Stderr: &problems}
 	code = conductorcmd.Daemon{Tool: w.Tool()}.Main(w.Context(), v)
 	return code, out.String(), problems.String()
 }

@@ -108,7 +108,7 @@ func TestPlanAsksTheAgent(t *testing.T) {
 func TestPlanWithoutBus(t *testing.T) {
 	runTools(t, func(w *toolCloud) {
 		var stderr bytes.Buffer
-		v := service.Invocation{Args: []string{"--config-file", w.writeConfigWithoutBus(), "plan", "--hostname", toolHost}, Hostname: "operator", Stdout: &stderr, Stderr: &stderr}
+		v := service.Invocation{Args: w.AddConfigFlags(w.writeConfigWithoutBus(), "plan", "--hostname", toolHost), Hostname: "operator", Stdout: &stderr, Stderr: &stderr}
 		if code := (conductorcmd.Daemon{Tool: manage.Tool{Transport: w.Tool().Transport}}).Main(w.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {
 			w.Errorf("exit code %d: %s", code, stderr.String())
 		}

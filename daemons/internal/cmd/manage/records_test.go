@@ -75,7 +75,7 @@ func toolWithRows(t *testing.T, statement string, lines ...string) func(args str
 	}
 	return func(args string) (int, string) {
 		var out strings.Builder
-		v := service.Invocation{Args: append(strings.Fields(args), "--config-file", file), Stdout: &out, Stderr: &out}
+		v := service.Invocation{Args: append(strings.Fields(args), "--config-file", file, "--config-dir", t.TempDir()), Stdout: &out, Stderr: &out}
 		return manage.Tool{}.Main(t.Context(), v), out.String()
 	}
 }
