@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -52,11 +53,34 @@ func (s *session) listARQs(ctx context.Context) error {
 	header := []string{"ARQ", "STATE", "INSTANCE", "PROJECT", "HOST", "DEVICE"}
 	if s.Bool("orphaned") {
 		s.addRemedies(ctx, views)
+		text := s.newSheet()
+		if text.width > 0 && s.Format() != "json" && len(views) > 0 { // a pipe gets one row for each ARQ
+			_, err := fmt.Fprint(s.Stdout, formatOrphans(text, views))
+			return err
+		}
 		header = append(header, "REMEDY")
 	}
 	return cli.WriteList(s.Call, views, header, func(v arqView) []string {
 		return []string{v.UUID, string(v.State), v.Instance, v.Project, v.Host, v.Device, v.Remedy}[:len(header)]
 	})
+}
+
+func formatOrphans(text *sheet, views []arqView) string {
+	for i, v := range views {
+		if i > 0 {
+			fmt.Fprintln(text)
+		}
+		text.addField("ARQ", v.UUID+", "+string(v.State))
+		text.addField("Server", joinNonEmpty(", project ", v.Instance, v.Project))
+		text.addField("Device", v.Device+" on "+v.Host)
+		text.addField("Cause", v.Reason)
+		prose, command := instances.AdviseOnOrphan(arq.ReleaseDecision(v.Reason), v.Instance, v.UUID)
+		text.addField("Next", cmp.Or(prose, "run"))
+		if command != "" {
+			text.addCommands("", "", command)
+		}
+	}
+	return text.String()
 }
 
 // addRemedies asks Nova once about each instance.

@@ -1,8 +1,10 @@
 package manage
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
@@ -25,5 +27,13 @@ Next:    choose one
 `
 	if got := text.String(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestOrphanHasItsCommandOnALineOfItsOwn(t *testing.T) {
+	t.Parallel()
+	got := formatOrphans(&sheet{width: 80}, []arqView{{UUID: "a", Reason: string(arq.ReleaseIfStopped)}})
+	if want := "or run\n  cyborg-manage arq release a\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("got:\n%s\nwant it to end with %q", got, want)
 	}
 }

@@ -65,23 +65,29 @@ func (c Cloud) findUnshelveRetry(ctx context.Context, id string) (time.Time, err
 	return actions[0].StartedAt, nil
 }
 
-// Remedy tells an operator what to do about an ARQ that has no allocation for its device.
+// Remedy returns the result of [AdviseOnOrphan] as one line.
 func Remedy(decision arq.ReleaseDecision, instance, arqUUID string) string {
+	prose, command := AdviseOnOrphan(decision, instance, arqUUID)
+	return strings.TrimSpace(prose + " " + command)
+}
+
+// AdviseOnOrphan tells an operator what to do about an ARQ that has no allocation for its device. Either result can be empty.
+func AdviseOnOrphan(decision arq.ReleaseDecision, instance, arqUUID string) (prose, command string) {
 	switch {
 	case decision.IsProven(), decision == arq.ReleaseIfConfirmed:
-		return "cyborg-manage arq release " + arqUUID
+		return "", "cyborg-manage arq release " + arqUUID
 	case decision == arq.ReleaseIfStopped:
-		return "destroy and undefine its guest on the ARQ's host; then delete the server, or run cyborg-manage arq release " + arqUUID
+		return "destroy and undefine its guest on the ARQ's host; then delete the server, or run", "cyborg-manage arq release " + arqUUID
 	case decision == arq.KeepOnHost:
-		return "cyborg-manage arq restore " + instance
+		return "", "cyborg-manage arq restore " + instance
 	case decision == arq.KeepAllocated:
-		return "openstack resource provider allocation delete " + instance
+		return "", "openstack resource provider allocation delete " + instance
 	case decision == arq.KeepForeign:
-		return "configure [nova], or delete the instance through its own service"
+		return "configure [nova], or delete the instance through its own service", ""
 	case decision == arq.KeepBusy:
-		return "wait until the task has ended"
+		return "wait until the task has ended", ""
 	}
-	return "cyborg-status upgrade check"
+	return "", "cyborg-status upgrade check"
 }
 
 // ReleaseHolders does a sweep's work for one provider at once: it releases the ARQs of the first holder that Nova has
