@@ -115,6 +115,7 @@ func TestReidentify(t *testing.T) {
 
 		"placeholder in another slot":      {"1b dsn=00-00-00-ff-ff-00-00-00 slot=1", "2b dsn=00-00-00-ff-ff-00-00-00 slot=2", "ambiguous 1b 2b?"},
 		"placeholder becomes a number":     {"1b serial=0123456789 slot=1", "1b serial=692251001124 slot=1", "recognized 1b"},
+		"stored placeholder is omitted":    {"1b dsn=00-00-00-00-00-2d-b0-48 slot=1", "1b slot=1", "recognized 1b"},
 		"number becomes a placeholder":     {"1b dsn=a slot=1", "1b dsn=ff-ff-ff-ff-ff-ff-ff-ff slot=1", "recognized 1b"},
 		"number that another model shows":  {"1b dsn=a slot=1", "2b dsn=a slot=2; 3b dsn=a ids=10de:2330", "ambiguous 1b 2b?"},
 		"number that another model showed": {"1b dsn=a slot=1; 3b dsn=a ids=10de:2330", "2b dsn=a slot=2", "ambiguous 1b 2b?; absent 3b"},

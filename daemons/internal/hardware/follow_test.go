@@ -103,3 +103,20 @@ func TestPlaceholderOfAnOlderReleaseLeavesTheRegister(t *testing.T) {
 		t.Error("the register has another digest than the agent")
 	}
 }
+
+func TestCardStaysRecognizedWhenItsAgentOmitsAStoredPlaceholder(t *testing.T) {
+	t.Parallel()
+	for _, epoch := range []string{"first boot", "second boot"} {
+		before := hardware.Entry{Address: card, Identity: pci.Identity{IDs: "10de:2e12", Slot: "1", Epoch: "first boot", DSN: "00-00-00-00-00-2d-b0-48"}}
+		now := hardware.Entry{Address: card, Identity: pci.Identity{IDs: "10de:2e12", Slot: "1", Epoch: epoch}}
+		stored := hardware.Register{Functions: []hardware.Registration{{Entry: before}}}
+
+		got := stored.Follow(hardware.Census{Functions: []hardware.Entry{now}}, store(arq.HandlePCI, card), hardware.Record{})
+		if len(got.Mismatches) > 0 {
+			t.Errorf("%s: mismatches %+v, want none", epoch, got.Mismatches)
+		}
+		if got.Register.Functions[0].IsUnverified {
+			t.Errorf("%s: the card is unverified, want it to count as one without a serial number", epoch)
+		}
+	}
+}

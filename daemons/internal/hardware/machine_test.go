@@ -54,6 +54,7 @@ func TestOnlyAUniqueSerialNumberOfACardOrDriveShowsANewMainboard(t *testing.T) {
 	withDSN := pci.Identity{IDs: card.IDs, DSN: "s"}
 	drive := pci.Identity{IDs: "144d:a80a", IsDrive: true, DriveSerial: "d"}
 	unprogrammed := pci.Identity{IDs: card.IDs, DSN: "01-23-45-67-89-ab-cd-ef", Serial: "0000000000"}
+	onlyPrefix := pci.Identity{IDs: card.IDs, DSN: "00-00-00-00-00-2d-b0-48", Serial: "00-00-00-00-00-2d-b0-48"}
 	blankDrive := pci.Identity{IDs: drive.IDs, IsDrive: true, DriveSerial: "0123456789ABCDEF"}
 	at := func(a Address, id pci.Identity) Registration {
 		return Registration{Entry: Entry{Address: a, Identity: id}}
@@ -74,6 +75,7 @@ func TestOnlyAUniqueSerialNumberOfACardOrDriveShowsANewMainboard(t *testing.T) {
 		"configuration space":     {[]Registration{at(own, withDSN)}, withDSN, true},
 		"other source":            {[]Registration{at(own, card)}, withDSN, false},
 		"placeholder":             {[]Registration{at(own, unprogrammed), at(other, blankDrive)}, unprogrammed, false},
+		"vendor's prefix":         {[]Registration{at(own, onlyPrefix)}, onlyPrefix, false},
 		"placeholder of a drive":  {[]Registration{at(other, blankDrive)}, blankDrive, false},
 		"no number":               {[]Registration{at(own, pci.Identity{IDs: card.IDs})}, pci.Identity{IDs: card.IDs}, false},
 	} {
