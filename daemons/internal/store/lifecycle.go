@@ -104,7 +104,9 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		event = nvme.EventCleaned
 		result = eventRow{Kind: EventCleaned}
 	}
+	var isDrive bool
 	err := s.withLockedDrive(ctx, "FinishCleanup", device, attempt, func(t *tx, d lockedDrive) error {
+		isDrive = d.Type == arq.DeviceTypeNVMe
 		if d.State == nvme.State(outcome) && d.Attempt == "" { // a repeated call
 			return nil
 		}
@@ -119,10 +121,15 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		}
 		return t.freeDevice(ctx, d)
 	})
-	if err == nil && event == nvme.EventFail {
-		s.log.ErrorContext(ctx, "nvme erase failed; drive quarantined", "device", device, "attempt", attempt, "reason", reason)
+	if err != nil || event != nvme.EventFail {
+		return err
 	}
-	return err
+	if isDrive {
+		s.log.ErrorContext(ctx, "nvme erase failed; drive quarantined", "device", device, "attempt", attempt, "reason", reason)
+	} else {
+		s.log.ErrorContext(ctx, "device cleanup failed; card unschedulable until a retry succeeds", "device", device, "attempt", attempt, "reason", reason)
+	}
+	return nil
 }
 
 // DoubtDevice marks an available device dirty, so that it is erased again. In state pending_cleaning, it only ends a precaution.
@@ -275,7 +282,7 @@ func (s *Store) withLockedDrive(ctx context.Context, op, device, attempt string,
 		return change(t, d)
 	})
 	if err == nil {
-		s.log.DebugContext(ctx, "nvme cleanup operation succeeded", "op", op, "device", device, "attempt", attempt)
+		s.log.DebugContext(ctx, "cleanup operation succeeded", "op", op, "device", device, "attempt", attempt)
 	}
 	return err
 }

@@ -25,6 +25,11 @@ func (f assessedFunction) has(cause reconcile.CauseCode) bool {
 	return slices.Contains(f.causes, string(cause))
 }
 
+// isInCleanup reports whether the device's cleanup is pending, is running or has failed.
+func (f assessedFunction) isInCleanup() bool {
+	return f.device.NeedsCleanup() && f.device.State != reconcile.StateAvailable && f.device.State != reconcile.StateAllocated
+}
+
 // assessFunctions applies [reconcile.Assess], as a conductor would, to the little that is known on the host.
 func assessFunctions(devices []reconcile.Device, unusable map[pci.Address]reconcile.CauseCode) map[pci.Address]assessedFunction {
 	facts := &reconcile.HostFacts{Unusable: unusable}

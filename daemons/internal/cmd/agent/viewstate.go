@@ -76,7 +76,10 @@ func (s hostState) apply(h *explain.Host, reported []reconcile.Device, unusable 
 		for _, holder := range s.holders[address] {
 			holder.Instance = s.statuses[holder.Handle].Instance
 			holder.ARQ = s.statuses[holder.Handle].ARQ
-			f.Holders = append(f.Holders, holder)
+			// A handle that is in use only for a cleanup has no guest, and its time is not that of a bind.
+			if holder.ARQ != "" || !stored.isInCleanup() {
+				f.Holders = append(f.Holders, holder)
+			}
 		}
 	}
 	for i := range h.Functions {
@@ -107,14 +110,12 @@ func (s hostState) describeResult(f assessedFunction, holders int) (_ explain.Ve
 	}
 	units := len(f.handles)
 	usage := fmt.Sprintf("%d of %d units are held", holders, units)
-	// A handle that is in use for a cleanup has no guest.
-	isInCleanup := f.device.NeedsCleanup() && f.device.State != reconcile.StateAvailable && f.device.State != reconcile.StateAllocated
 	switch {
 	case f.has(reconcile.CauseDisabled):
 		return explain.Disabled, "device " + f.device.UUID + " is disabled"
 	case conflict != "":
 		return explain.Conflict, "conflicts with " + conflict
-	case isInCleanup:
+	case f.isInCleanup():
 		return explain.Reserved, "the device state is " + string(f.device.State)
 	case holders > 0 && units == 1:
 		return explain.Held, ""

@@ -102,3 +102,29 @@ func TestExplainSaysWhatANewSetWaitsFor(t *testing.T) {
 		}
 	}
 }
+
+func TestCardThatAwaitsCleanupIsHeldOnlyWithAnARQ(t *testing.T) {
+	t.Parallel()
+	address := pci.Address{Bus: 1}
+	card := reconcile.Device{
+		State: reconcile.StatePendingCleaning, StdBoardInfo: new(arq.AddCleanerMark(`{"product_id": "1eb8"}`)),
+		Deployables: []reconcile.Deployable{{
+			NumAccelerators: 1, Handles: []reconcile.Handle{{UUID: "h", Type: arq.HandlePCI, Info: pci.CPIDInfo(address), InUse: true}},
+		}},
+	}
+	for request, want := range map[string]int{"": 0, "q": 1} {
+		h := &explain.Host{Functions: []explain.Function{{Address: address.String(), Verdict: explain.Offered}}}
+		s := hostState{
+			devices: []reconcile.Device{card}, holders: map[pci.Address][]explain.Holder{address: {{Handle: "h"}}},
+			statuses: map[string]cyborg.HandleStatus{"h": {ARQ: request}},
+		}
+		s.apply(h, nil, nil)
+		f := h.Functions[0]
+		if len(f.Holders) != want {
+			t.Errorf("with the ARQ %q: holders %v, want %d", request, f.Holders, want)
+		}
+		if !strings.Contains(f.Reason, "pending_cleaning") {
+			t.Errorf("with the ARQ %q: reason %q, want the device's state", request, f.Reason)
+		}
+	}
+}
