@@ -188,3 +188,19 @@ func TestNVMePageGivesTheBootDiskNoRule(t *testing.T) {
 		}
 	})
 }
+
+func TestInstallPageMakesTheAgentReportNUMANodes(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		h := newOpenHostNamed(c, pageHost)
+		p := openPage(c, h, "start/install.md", "Set up the compute hosts")
+		p.Configure(p.TakeConfig() + "\n[pci]\ndevice_spec = " + allGPUs + "\n")
+		p.SkipRest()
+		h.StartAgent()
+		h.AwaitPeriod()
+
+		const want = `"numa_node": 0`
+		if got := h.Provider(first).Device().Deployables[0].Handles[0].Info; !strings.Contains(got, want) {
+			c.Errorf("the attach handle is %s, want it to have %s", got, want)
+		}
+	})
+}
