@@ -82,6 +82,10 @@ func (c *Config) reportMisspelledSection(right string, here []unknownName) {
 // reportUnknownOption records an unknown option. The parameter at is the option's name after correcting any typo in the
 // section. Options in other services' sections produce no warning.
 func (c *Config) reportUnknownOption(s unknownName, at Name) {
+	if key, isRuleKey := findRuleKey(at); isRuleKey {
+		c.ignored = append(c.ignored, describeMisplacedKey(s, key))
+		return
+	}
 	right, refused := c.suggestOption(at)
 	if right == (Name{}) && len(c.schema.namesIn(at.Group)) == 0 {
 		c.unknown = append(c.unknown, s.entries...)

@@ -37,7 +37,7 @@ const (
 // HostCheck warns about host configuration problems that affect reported PCI functions. It covers all drivers.
 type HostCheck struct {
 	Options Options
-	Host    Host // Logger is required
+	Host    Host // LogWarnings requires its Logger
 
 	last  []pci.Warning
 	rules *pci.DeviceSpec // nil until parseRules has succeeded
@@ -71,6 +71,16 @@ func usesSelector(driver string) bool { return driver == pcidriver.Name || drive
 // listUses returns the reported functions and their drivers.
 func listUses(reported map[string][]*cyborg.DriverDevice) (uses []pci.Use, owners map[pci.Address]string) {
 	owners = map[pci.Address]string{}
+	visitUses(reported, func(driver string, _ *cyborg.DriverDeployable, use pci.Use) {
+		uses = append(uses, use)
+		owners[use.Address] = driver
+	})
+	return uses, owners
+}
+
+// visitUses calls visit for the first report of each function.
+func visitUses(reported map[string][]*cyborg.DriverDevice, visit func(driver string, p *cyborg.DriverDeployable, use pci.Use)) {
+	isVisited := map[pci.Address]bool{}
 	for _, driver := range slices.Sorted(maps.Keys(reported)) {
 		for _, d := range reported[driver] {
 			if d == nil || d.Stub.Value() {
@@ -79,15 +89,14 @@ func listUses(reported map[string][]*cyborg.DriverDevice) (uses []pci.Use, owner
 			for _, p := range d.DeployableList.Value() {
 				for _, h := range p.AttachHandleList.Value() {
 					use, ok := arq.UseOf(arq.HandleType(h.AttachType.Value()), h.AttachInfo.Value(), "")
-					if ok && owners[use.Address] == "" {
-						uses = append(uses, use)
-						owners[use.Address] = driver
+					if ok && !isVisited[use.Address] {
+						isVisited[use.Address] = true
+						visit(driver, p, use)
 					}
 				}
 			}
 		}
 	}
-	return uses, owners
 }
 
 // checkTopology returns warnings about IOMMU groups and virtual functions. It omits the warnings that a driver with a
@@ -145,7 +154,7 @@ func (c *HostCheck) checkVGPUs(present []pci.Device, uses []pci.Use, owners map[
 				Message: "the virtual function has no vGPU type, so a guest cannot start with it; " +
 					"write a type from nvidia/creatable_vgpu_types to nvidia/current_vgpu_type",
 			})
-		case owners[d.Address] == "nvidia_gpu_driver":
+		case owners[d.Address] == nvidiaDriver:
 			warnings = append(warnings, pci.Warning{Code: warnVGPUAsGPU, Where: d.Address.String(), Message: fmt.Sprintf(
 				"nvidia_gpu_driver reports this vGPU as a managed whole GPU, so libvirt would detach it from the NVIDIA driver that provides it; "+
 					"enable "+novaAddon+`, and use pci_driver instead, with [pci] device_spec = {"vendor_id": "10de", "vgpu_type": %s, "managed": false}`, kind)})

@@ -194,7 +194,8 @@ func LoadOverlapping(o Options, host Host) ([]agent.Driver, error) {
 	if len(made) < 2 || !needsOverlaps {
 		return made, nil
 	}
-	for _, s := range findOverlaps(context.Background(), made) {
+	check := HostCheck{Options: o, Host: host}
+	for _, s := range check.findOverlaps(context.Background(), made) {
 		text := positionPrefix(o.Places[optionEnabled]) + optionEnabled + ": " + s.text
 		if s.fatal {
 			problems = append(problems, errors.New(text))

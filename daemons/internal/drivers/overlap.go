@@ -10,7 +10,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cleanupcmd"
+	"github.com/go-cyborg/cyborg/internal/busscan"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -22,7 +25,7 @@ type overlap struct {
 
 // findOverlaps describes the functions that two drivers both report, with a suggested fix. The conductor stores only
 // the first entry for a device.
-func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
+func (c *HostCheck) findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 	var pairs [][2]string
 	functions := map[[2]string][]pci.Address{}
 	owner := map[pci.Address]string{}
@@ -47,6 +50,9 @@ func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 		switch {
 		case slices.Contains(pair[:], pcidriver.Name):
 			remedy = "leave them out of [pci] device_spec, or disable the other driver"
+			if advice := c.adviseOnCleanedOverlap(ctx, made, functions[pair]); advice != "" {
+				remedy = "leave them out of [pci] device_spec, or change their driver; " + advice
+			}
 		case slices.Contains(pair[:], nvmedriver.Name):
 			remedy = "leave them out of [nvme] device_spec, or disable the other driver"
 		case out[i].fatal:
@@ -59,6 +65,32 @@ func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 		out[i].text = fmt.Sprintf("%s and %s both %s: %s", pair[0], pair[1], fault, remedy)
 	}
 	return out
+}
+
+// adviseOnCleanedOverlap says how to move those functions from a vendor's driver to pci_driver for which a rule has a cleanup
+// command. It returns "" if there are none.
+func (c *HostCheck) adviseOnCleanedOverlap(ctx context.Context, made []agent.Driver, functions []pci.Address) (advice string) {
+	reported := map[string][]*cyborg.DriverDevice{}
+	for _, d := range made {
+		if slices.Contains(cards.Known(), d.Name()) {
+			reported[d.Name()], _ = d.Discover(ctx) // the agent logs the error later
+		}
+	}
+	if len(reported) == 0 {
+		return ""
+	}
+	present, _, _ := busscan.Scan(c.Host.PCI)     // without a scan, there are no offers
+	change, _ := c.matchOffers(present, reported) // pci_driver has accepted the rules
+	for _, o := range change.offers {
+		if o.findCleanup() == nil || !slices.Contains(functions, o.Address) {
+			continue
+		}
+		advice = change.advise(o)
+		if o.isWholeGPU() { // its advice also covers the host's vGPUs
+			break
+		}
+	}
+	return advice
 }
 
 // cleansAny reports whether a driver cleans any of the functions that it has discovered.

@@ -43,3 +43,35 @@ func TestCheckConfigSaysThatACleanupWithSudoNeedsRoot(t *testing.T) {
 		}
 	}
 }
+
+func TestCleanupCommandOutsideItsRuleStopsTheAgentUnlessARuleHasOne(t *testing.T) {
+	t.Parallel()
+	const line = `cleanup_command = ["/bin/true"]` + "\n"
+	const rules = pciDriver + plainGPUs
+	for name, tt := range map[string]struct {
+		config   string
+		wantCode int
+	}{
+		"after the rule":     {rules + line, 1},
+		"plain path":         {rules + "cleanup_command = /bin/true\n", 1},
+		"other spelling":     {rules + "Cleanup-Commands = /bin/true\n", 1},
+		"as in JSON":         {rules + `"cleanup_command": ["/bin/true"]`, 1},
+		"other section":      {rules + "[DEFAULT]\n" + line, 1},
+		"invented section":   {rules + "[pci_driver]\n" + line, 1},
+		"other driver":       {vendorRules + line, 1},
+		"named by a trait":   {pciDriver + `device_spec = {"vendor_id": "10de", "traits": "cleanup_command"}` + "\n" + line, 1},
+		"empty":              {rules + "cleanup_command =\n", 0},
+		"empty list":         {rules + "cleanup_command = [ ]\n", 0},
+		"a rule has one":     {pciDriver + cleanedGPUs + line, 0},
+		"timeout of the key": {pciDriver + cleanedGPUs + "cleanup_timeout = 60\n", 0},
+		"another key":        {rules + "managed = false\n", 0},
+	} {
+		code, _, stderr := run(t, tt.config, "check-config")
+		if code != tt.wantCode {
+			t.Errorf("%s: exit code %d, want %d: %s", name, code, tt.wantCode, stderr)
+		}
+		if want := "belongs inside a rule of [pci] device_spec"; !strings.Contains(stderr, want) {
+			t.Errorf("%s: want %q in: %s", name, want, stderr)
+		}
+	}
+}

@@ -116,7 +116,7 @@ func listStartupErrors(cfg *config.Config, host drivers.Host) []error {
 		limits = cyborgrpc.DefaultLimits()
 	}
 	made, err := drivers.LoadOverlapping(drivers.OptionsOf(cfg), host)
-	problems := []error{messaging.Check(cfg), err}
+	problems := []error{messaging.Check(cfg), err, drivers.CheckCleanupPlace(cfg)}
 	for _, driver := range made {
 		if _, err := driver.InitHost(context.Background(), staticCaps{limits.Conductor}); err != nil {
 			if !isConfigError(err) {

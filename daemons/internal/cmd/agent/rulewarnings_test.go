@@ -75,3 +75,43 @@ func TestCheckConfigWarnsOfARuleAndSucceeds(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOnAChangeOfDriverKeepsProfilesOrNamesTheLoss(t *testing.T) {
+	t.Parallel()
+	const (
+		twoGPUs    = "0000:1b:00.0  10de  20b5  0302  vfio-pci  0\n0000:1c:00.0  10de  20b5  0302  vfio-pci  0\n"
+		audio      = "0000:1b:00.1  10de  1aef  0403  vfio-pci  0\n"
+		otherModel = "0000:2b:00.0  10de  1eb8  0302  vfio-pci  0\n"
+		vgpuParent = "0000:3b:00.0  10de  20b5  0302  nvidia  0  totalvfs=1 numvfs=1\n0000:3b:00.4  10de  20b5  0302  nvidia  0  vf=0 physfn=0000:3b:00.0\n"
+		fpga       = "0000:4b:00.0  10ee  5000  1200  xclmgmt  0\n0000:4b:00.1  10ee  5001  1200  xocl  0\n"
+
+		ids     = `{"vendor_id": "10de", "product_id": "20b5", `
+		kept    = `"resource_class": "PGPU", "traits": ["CUSTOM_NVIDIA_20B5"]`
+		cleaned = kept + `, "cleanup_command": ["/bin/true"]}`
+		first   = ids + `"address": "0000:1b:00.0", `
+		second  = ids + `"address": "0000:1c:00.0", `
+	)
+	clean := func(keys string) string { return `device_spec = {` + keys + `, "cleanup_command": ["/bin/true"]}` }
+	enable := func(drivers string) string { return "[agent]\nenabled_drivers = " + drivers + "\n[pci]\n" }
+	for name, tt := range map[string]struct{ table, config, want string }{
+		"one model":    {twoGPUs + audio, vendorRules + cleanedGPUs, "device_spec = " + ids + cleaned},
+		"both drivers": {twoGPUs, enable("nvidia_gpu_driver,pci_driver") + cleanedGPUs, "device_spec = " + ids + cleaned},
+		"timeout":      {twoGPUs, vendorRules + clean(`"cleanup_timeout": 90`), `["/bin/true"], "cleanup_timeout": 90}`},
+		"dollar sign":  {twoGPUs, vendorRules + strings.Replace(cleanedGPUs, `"]`, `", "$$card"]`, 1), `["/bin/true", "\u0024card"]`},
+		"one card":     {twoGPUs, vendorRules + clean(`"address": "0000:1b:00.0"`), "[" + first + cleaned + ", " + second + kept + "}]"},
+		"model without a rule": {
+			twoGPUs + otherModel, vendorRules + clean(`"product_id": "20b5"`),
+			cleaned + `, {"vendor_id": "10de", "product_id": "1eb8", "resource_class": "PGPU", "traits": ["CUSTOM_NVIDIA_1EB8"]}]`,
+		},
+		"beside vGPUs":   {twoGPUs + vgpuParent, vendorRules + cleanedGPUs, "[" + first + cleaned + ", " + second + cleaned + "]"},
+		"only vGPUs":     {vgpuParent, vendorRules + cleanedGPUs, "provides vGPUs"},
+		"set":            {twoGPUs, vendorRules + pairedGPUs, "a set needs a new device profile"},
+		"FPGA's class":   {fpga, enable("xilinx_fpga_driver") + clean(`"vendor_id": "10ee"`), "the resource class FPGA and the traits CUSTOM_FPGA_XILINX"},
+		"FPGA's program": {fpga, enable("xilinx_fpga_driver,pci_driver") + clean(`"vendor_id": "10ee"`), "cannot program"},
+	} {
+		host, _ := runExplain(t, tt.table, tt.config)
+		if text := strings.Join(append(host.Warnings, host.Problems...), "\n"); !strings.Contains(text, tt.want) {
+			t.Errorf("%s: want %s in:\n%s", name, tt.want, text)
+		}
+	}
+}

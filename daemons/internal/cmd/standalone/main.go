@@ -84,7 +84,7 @@ func (f serveFlags) listStartupErrors(cfg *config.Config) []error {
 	made, driversErr := drivers.Load(optionsOf(cfg, f.stateDir), host)
 	_, settingsErr := api.Settings(cfg)
 	_, limitsErr := messaging.Limits(cfg)
-	problems := []error{driversErr, settingsErr, limitsErr}
+	problems := []error{driversErr, drivers.CheckCleanupPlace(cfg), settingsErr, limitsErr}
 	if _, _, err := host.PCI.Scan(); err != nil {
 		return append(problems, fmt.Errorf("%w; name the root of a PCI tree with --sysfs", err))
 	}

@@ -41,10 +41,13 @@ func (c *checks) checkPolicyFile(context.Context) Result {
 	return Result{Code: Success}
 }
 
-// checkIgnoredOptions fails on misspelled option names, which prevent startup, and warns about options that are ignored.
+// checkIgnoredOptions fails on misspelled or misplaced options that prevent startup, and warns about others that are ignored.
 func (c *checks) checkIgnoredOptions(context.Context) Result {
 	if err := c.config.CheckNames(); err != nil {
 		return newResult(Failure, "The 2027.1 daemons will not start with these files: %s", oneLine(err))
+	}
+	if err := drivers.CheckCleanupPlace(c.config); err != nil {
+		return newResult(Failure, "An agent will not start with these files: %s", oneLine(err))
 	}
 	if texts := c.config.Ignored(); len(texts) > 0 {
 		return newResult(Warning, "%s", strings.Join(texts, "; "))

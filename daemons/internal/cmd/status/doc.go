@@ -1,6 +1,6 @@
 // Package status implements cyborg-status, which checks a deployment before its services are restarted on new code.
 //
-//	cyborg-status [--config-file PATH] [--config-dir DIR] upgrade check [--json]
+//	cyborg-status [--config-file PATH] [--config-dir DIR] upgrade check [--json] [--sysfs DIR]
 //
 // The first two checks, the output formats and the exit codes match Python Cyborg. The exit code is 0 if every check
 // succeeds, 1 after a warning or if the configuration cannot be read, 2 after a failure, and 255 if the program

@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
@@ -13,6 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // Scanner reads the PCI functions of the host.
@@ -23,7 +25,7 @@ type Scanner interface {
 // Program is one run of cyborg-status.
 type Program struct {
 	service.Invocation
-	// PCI scans this host. If it is nil, the checks that need it are skipped.
+	// PCI scans this host, unless --sysfs is given. If it is nil, the checks that need it are skipped.
 	PCI Scanner
 	bus func(*config.Config) (messaging.Bus, error) // nil opens the configured message bus
 }
@@ -37,7 +39,8 @@ func (p Program) Run(ctx context.Context) int {
 		Use: "upgrade", Short: "Prepare an upgrade", Commands: []cli.Command{{
 			Use: "check", Short: "Check the configuration, the database and the services before an upgrade",
 			Long:    "Exits with code 0 if all checks pass, 1 after a warning or if the configuration cannot be read,\nand 2 after a failed check.",
-			Example: p.Program + " upgrade check --json", Flags: cli.OutputFlags(), Run: p.checkUpgrade,
+			Example: p.Program + " upgrade check --json", Run: p.checkUpgrade,
+			Flags: append(cli.OutputFlags(), cli.StringFlag("sysfs", "read the hardware from this copy of a host's /sys; the services are still checked")),
 		}},
 	}}})
 }
@@ -46,6 +49,12 @@ func (p Program) checkUpgrade(ctx context.Context, call *cli.Call) error {
 	cfg, err := call.ReadConfig(ctx)
 	if err != nil {
 		return err
+	}
+	if root := call.String("sysfs"); root != "" {
+		p.PCI = sysfs.New(root)
+		if _, _, err := p.PCI.Scan(); err != nil { // the checks would be skipped, and succeed
+			return fmt.Errorf("%w; name the root of a PCI tree with --sysfs", err)
+		}
 	}
 	results, write := p.runChecks(ctx, cfg), writeTable
 	if call.Format() == "json" {

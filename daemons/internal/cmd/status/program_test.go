@@ -16,6 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
@@ -290,5 +291,33 @@ func TestCommandLine(t *testing.T) {
 		if code != c.code || !strings.Contains(out, c.stdout) || !strings.Contains(errs, c.stderr) {
 			t.Errorf("%q: code %d\n--stdout\n%s--stderr\n%s", c.args, code, out, errs)
 		}
+	}
+}
+
+func TestCleanupCommandOutsideItsRuleFailsTheCheck(t *testing.T) {
+	t.Parallel()
+	const check, hint = "Options that do not count", "belongs inside a rule of [pci] device_spec"
+	const line = "[pci]\ncleanup_command = /bin/true\n"
+	newFixture(t, line).want(check, statuscmd.Failure, "will not start", hint)
+	newFixture(t, line+`device_spec = {"cleanup_command": ["/bin/true"]}`).want(check, statuscmd.Warning, hint)
+}
+
+func TestSysfsFlagReplacesTheHostsTree(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {}\n").store(nil)
+	w.pci = fakeScanner{err: errors.New("the host was read")}
+	tree, err := recorded.ParseDevices("0000:5e:00.0  144d  a824  010802  nvme  0\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied := t.TempDir()
+	if err := tree.Expand(copied); err != nil {
+		t.Fatal(err)
+	}
+	if _, out, errs := w.run("upgrade", "check", "--json", "--sysfs", copied); !strings.Contains(out, "0000:5e:00.0") {
+		t.Errorf("want the copy's drive in: %s%s", out, errs)
+	}
+	if code, out, errs := w.run("upgrade", "check", "--sysfs", filepath.Join(copied, "missing")); code != 1 {
+		t.Errorf("with a missing copy: exit code %d, want 1: %s%s", code, out, errs)
 	}
 }
