@@ -27,7 +27,7 @@ func (s *snapshot) buildDevice(h *store.Host, row *reconcile.Device, capacities 
 	model := s.models[productOf(row)]
 	b := deviceBuilder{snapshot: s, host: h, row: row, reported: reported, Device: Device{
 		UUID: row.UUID, Host: h.State.Host, Address: hardware.AddressOf(row.ControlPath.Info), Type: row.Type, Vendor: row.Vendor, Product: row.Model,
-		Model: model.name, IDs: model.ids, Set: describeSet(row), topology: h.Topology,
+		Model: model.name, IDs: model.ids, Set: describeSet(row), IsCleaned: row.NeedsCleanup(), topology: h.Topology,
 		Reasons: []Reason{}, Holders: []Holder{}, Providers: make([]Provider, len(capacities)),
 	}}
 	for i := range capacities {

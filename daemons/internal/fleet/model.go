@@ -102,6 +102,8 @@ type Device struct {
 	State   State  `json:"state"`
 	Health  Health `json:"health,omitempty"`
 	Units   Units  `json:"units"`
+	// IsCleaned means that the device is cleaned or erased between tenants.
+	IsCleaned bool `json:"cleaned"`
 	// Reasons say why units are unschedulable, or would be if their holders left.
 	Reasons   []Reason   `json:"reasons"`
 	Holders   []Holder   `json:"holders"`
