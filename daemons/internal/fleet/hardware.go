@@ -207,7 +207,8 @@ func describeFinding(host string, f hardware.Finding) Reason {
 		action = "bind those functions to vfio-pci, or put them into one managed set with the card; if the host needs them, move the card to another slot or exclude it"
 	case hardware.GroupNeeded:
 		detail = "a guest can start with this function only if it also gets these of the IOMMU group: " + f.Detail
-		action = "bind those functions to vfio-pci or put them into one set with the card, unless every profile requests them together"
+		action = "unless every profile requests them together, separate the groups with ACS or other slots; cards can instead form one set, " +
+			"or be bound to vfio-pci, but an NVMe drive needs its own driver for the erase"
 	case hardware.LinkDegraded:
 		return describeLink(host, f)
 	}

@@ -172,9 +172,9 @@ var kinds = []Kind{
 	},
 	{
 		Code: "iommu_group_needed", Severity: SeverityInfo, isOfOneCard: true,
-		Meaning: "a guest can start with a GPU only if it also gets another device of the IOMMU group, which has a host driver. The GPU " +
-			"stays schedulable",
-		Remedy:    "bind that device to `vfio-pci`, or put both into one set",
+		Meaning: "a guest can start with a GPU, drive, network port or other accelerator only if it also gets another device of the " +
+			"IOMMU group, which has a host driver. Both stay schedulable",
+		Remedy:    "request both together, or separate their groups; unless that device is an NVMe drive, you can also bind it to `vfio-pci`, or put two cards into one set",
 		Procedure: "devices/pci.md#devices-that-exclude-each-other",
 	},
 	{
@@ -373,7 +373,8 @@ var kinds = []Kind{
 	// The problems of cleanups, operations and publication.
 	{
 		Code: "erase_failed", Severity: SeverityWarning, isDeviceReason: true,
-		Meaning:        "the erase of a drive or the cleanup of a card has failed, and the device is unschedulable",
+		Meaning: "the erase of a drive or the cleanup of a card has failed, and the device is unschedulable. The agent retries a " +
+			"card's `cleanup_command` by itself, but not an erase",
 		Remedy:         "remove the cause and run `device clean`, or run `device retire` or `device mark-clean`",
 		Explains:       []Code{"drive", "address_changed"},
 		Procedure:      "devices/cleaning.md#clean-a-card-again",

@@ -45,7 +45,7 @@ func (h HostFunctions) checkGroup(d pci.Device, r Role) []Finding {
 		case !canLeaveHost:
 			staying = append(staying, text)
 			isSpare = isSpare && !other.role.IsAssigned && isSameCard(d, other.Device)
-		case other.role.Deployable != r.Deployable && isPartOfGPUs(d, other.Device):
+		case other.role.Deployable != r.Deployable && isNotablePair(d, other.Device):
 			needed = append(needed, text)
 		}
 	}
@@ -58,10 +58,45 @@ func (h HostFunctions) checkGroup(d pci.Device, r Role) []Finding {
 	return nil
 }
 
-// isPartOfGPUs reports whether d is a GPU, and other is a function of its card or another GPU. A wide rule also selects the
-// functions of a chipset, which share groups and which no server requests.
-func isPartOfGPUs(d, other pci.Device) bool {
-	return isGPU(d) && (isSameCard(d, other) || isGPU(other))
+// isNotablePair reports whether d is an accelerator, and other is a function of its card or another accelerator. A wide rule also
+// selects the functions of a chipset, which share groups and which no server requests.
+func isNotablePair(d, other pci.Device) bool {
+	// A chipset's network port shares its slot with unrelated functions.
+	isCard := isGPU(d) || !isIntegrated(d)
+	isOwnFunction := isCard && isSameCard(d, other)
+	return isAccelerator(d) && (isOwnFunction || isAccelerator(other))
+}
+
+// isAccelerator reports whether a server would request d for its own sake, as it does a GPU, a drive, a network port or an FPGA.
+func isAccelerator(d pci.Device) bool {
+	const network, display, processing = 0x02, 0x03, 0x12
+	const nvme, otherMemory, coprocessor = 0x0108, 0x0580, 0x0b40
+	switch d.Class.Code() >> 16 {
+	case network, display, processing:
+		return true
+	}
+	switch d.Class.Code() >> 8 {
+	case nvme, coprocessor:
+		return true
+	case otherMemory:
+		return !isIntegrated(d)
+	}
+	// The design of an FPGA can have any class.
+	return !isIntegrated(d) && !isAuxiliary(d)
+}
+
+// isIntegrated reports whether d appears to be part of a chipset or a processor.
+func isIntegrated(d pci.Device) bool {
+	const systemPeripheral, performanceCounter = 0x08, 0x1101
+	// A PCIe card is device 0 of the bus behind its port.
+	mayBeInSlot := d.Address.Bus != 0 && d.Address.Slot == 0
+	switch d.VendorID {
+	case "1022", "1d94": // AMD's and Hygon's processors have internal ports; AMD's cards have other vendor IDs
+		return true
+	case "8086": // Intel's processors have further root buses
+		return !mayBeInSlot || d.Class.Code()>>16 == systemPeripheral || d.Class.Code()>>8 == performanceCounter
+	}
+	return !mayBeInSlot
 }
 
 func isSameCard(d, other pci.Device) bool {

@@ -84,3 +84,51 @@ func TestOnlyAnAuxiliaryFunctionOfTheHostsOwnHardwareIsSpare(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedGroupIsListedForAcceleratorsButNotForChipsets(t *testing.T) {
+	t.Parallel()
+	function := func(text, vendor string, class uint32) pci.Device {
+		address, err := pci.ParseAddress("0000:" + text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return pci.Device{Address: address, VendorID: vendor, Class: pci.NewClass(class << 8), Driver: "host", IOMMUGroup: new(1)}
+	}
+	for name, c := range map[string]struct {
+		first, second pci.Device
+		wantFindings  int
+	}{
+		"two drives":                 {function("01:00.0", "144d", 0x0108), function("02:00.0", "8086", 0x0108), 2},
+		"drive and GPU":              {function("01:00.0", "144d", 0x0108), function("02:00.0", "10de", 0x0302), 2},
+		"two ports":                  {function("01:00.0", "8086", 0x0200), function("01:00.1", "8086", 0x0200), 2},
+		"two ports on the root bus":  {function("00:05.0", "8086", 0x0200), function("00:05.1", "8086", 0x0200), 2},
+		"two InfiniBand ports":       {function("01:00.0", "15b3", 0x0207), function("01:00.1", "15b3", 0x0c06), 2},
+		"FPGA":                       {function("01:00.0", "10ee", 0x1200), function("01:00.1", "10ee", 0x1200), 2},
+		"FPGA as memory controller":  {function("01:00.0", "10ee", 0x0580), function("01:00.1", "10ee", 0x0580), 2},
+		"FPGA without a class":       {function("01:00.0", "8086", 0xff00), function("01:00.1", "8086", 0x1180), 2},
+		"two crypto accelerators":    {function("01:00.0", "8086", 0x0b40), function("02:00.0", "177d", 0x1000), 2},
+		"accelerator and its USB":    {function("01:00.0", "10ee", 0x1200), function("01:00.1", "10ee", 0x0c03), 1},
+		"chipset's port and SMBus":   {function("00:1f.6", "8086", 0x0200), function("00:1f.4", "8086", 0x0c05), 0},
+		"chipset's Wi-Fi and sensor": {function("00:14.3", "8086", 0x0280), function("00:14.2", "8086", 0x1180), 0},
+		"chipset's SATA and power":   {function("00:1f.2", "8086", 0x0106), function("00:1f.0", "8086", 0x0580), 0},
+		"processor's counters":       {function("7e:00.0", "8086", 0x0880), function("7e:00.1", "8086", 0x1101), 0},
+		"processor's crypto and USB": {function("03:00.1", "1022", 0x1080), function("03:00.3", "1022", 0x0c03), 0},
+	} {
+		devices := []pci.Device{c.first, c.second}
+		roles := map[pci.Address]hardware.Role{
+			c.first.Address: {IsAssigned: true, Deployable: "first"}, c.second.Address: {IsAssigned: true, Deployable: "second"},
+		}
+		checker := hardware.Checker{HostFunctions: hardware.ListHostFunctions(devices, roles)}
+		var status hardware.Status
+		for _, d := range devices {
+			findings, _ := checker.Check(d, roles[d.Address])
+			status.Findings = append(status.Findings, findings...)
+		}
+		if len(status.Findings) != c.wantFindings {
+			t.Errorf("%s: findings %+v, want %d", name, status.Findings, c.wantFindings)
+		}
+		if withheld := status.Unusable(); len(withheld) > 0 {
+			t.Errorf("%s: withheld %v, want nothing", name, withheld)
+		}
+	}
+}

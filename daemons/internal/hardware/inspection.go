@@ -95,8 +95,8 @@ const (
 	LinkDegraded Code = "link_degraded"
 	// GroupInUse means that another function of the IOMMU group has a host driver, and would keep it when a guest starts.
 	GroupInUse Code = "iommu_group_in_use"
-	// GroupNeeded means that a GPU shares its IOMMU group with a device of its own that has a host driver, such as its audio
-	// function. The GPU stays schedulable, because a guest that gets both can start.
+	// GroupNeeded means that an accelerator shares its IOMMU group with a device of its own that has a host driver, such as a GPU's
+	// audio function or a second drive. It stays schedulable, because a guest that gets both can start.
 	GroupNeeded Code = "iommu_group_needed"
 )
 

@@ -49,6 +49,13 @@ var hardwareScenarios = []scenario{
 		w.allow(remedy.ConfigureHost, func() { w.refit("snd_hda_intel", "vfio-pci") })
 		w.expectFree(first)
 	}},
+	{"ports get groups of their own", "iommu_group_needed", func(w *world) {
+		w.faults = 0
+		const ports = first + "  10de  7f03  0200  nic  0  iommu=1\n0000:1b:00.1  10de  7f03  0200  nic  0  rev=a1 iommu=1\n"
+		w.addHost(testcloud.Hardware{Devices: ports, Config: selectGPUs("")})
+		w.allow(remedy.ConfigureHost, func() { w.refit("rev=a1 iommu=1", "rev=a1 iommu=2") })
+		w.expectFree(first)
+	}},
 	{"driver is bound", "no_vfio_driver", func(w *world) {
 		w.addHost(testcloud.Hardware{Devices: gpuBehindPort, Config: selectGPUs(`, "managed": false`) + "[agent]\nrequire_vfio_driver = true\n"})
 		w.allow(remedy.ConfigureHost, func() { w.refit("nvidia", "vfio-pci") })

@@ -59,8 +59,8 @@ func StandardHardware() Hardware {
 		Devices: strings.Join([]string{
 			GPU + "  1002  740f  0302  vfio-pci  0  iommu=1 slot=1",
 			MdevParent + "  10de  1eb8  0302  nvidia  0  iommu=2 slot=2",
-			TwoHandleCard + "  10ee  5000  1200  xclmgmt  0  iommu=3 slot=3",
-			"0000:3b:00.1  10ee  5001  1200  xocl  0  iommu=3",
+			TwoHandleCard + "  10ee  5000  1200  vfio-pci  0  iommu=3 slot=3",
+			"0000:3b:00.1  10ee  5001  1200  vfio-pci  0  iommu=3",
 			GroupedGPU + "  1002  740f  0302  vfio-pci  0  iommu=3 slot=4",
 			PhysicalFunction + "  1002  73a1  0302  gim  1  iommu=4 totalvfs=2 numvfs=2 slot=5",
 			VirtualFunction1 + "  1002  73ae  0302  vfio-pci  1  iommu=5 vf=0 physfn=" + PhysicalFunction,
