@@ -27,6 +27,9 @@ func (s site) adviseOnFailedCleanup() remedy.Ways {
 		return ways
 	}
 	retry := remedy.NewWay(remedy.Always, remedy.Do(remedy.RemoveCause, "remove the cause of the failure"), s.actOnDevice("clean"))
+	if !s.isDrive() {
+		retry.Note = "the agent retries a failed cleanup_command by itself, for about three hours and after each boot"
+	}
 	subject := "the device"
 	if s.isSet() {
 		subject = "every member of the set"

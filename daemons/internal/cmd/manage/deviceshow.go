@@ -105,6 +105,7 @@ func (v cardView) formatText(text *sheet) string {
 	}
 	text.addField("State", v.describeStates()...)
 	text.addField("Servers", v.describeServers()...)
+	text.addField("Cleanup", v.describeCleanups()...)
 	text.addReasons("Problems", v.Problems)
 	text.addReasons("Unschedulable", v.Restrictions)
 	v.addTimeline(text, "History (UTC):", v.Timeline)
@@ -162,6 +163,26 @@ func (v cardView) describeServers() (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+	return lines
+}
+
+// describeCleanups names the devices only if they differ, as a card and its virtual functions can.
+func (v cardView) describeCleanups() (lines []string) {
+	addresses := map[bool][]string{}
+	for _, d := range v.Devices {
+		addresses[d.IsCleaned] = append(addresses[d.IsCleaned], d.Address)
+	}
+	add := func(text string, devices []string) {
+		switch len(devices) {
+		case 0:
+		case len(v.Devices):
+			lines = append(lines, text)
+		default:
+			lines = append(lines, strings.Join(devices, ",")+" "+text)
+		}
+	}
+	add("cleaned between tenants", addresses[true])
+	add("not cleaned between tenants", addresses[false])
 	return lines
 }
 

@@ -51,11 +51,11 @@ func TestDeviceShowCoversVirtualFunctionsSetsAndDrives(t *testing.T) {
 		}
 		out = c.wantInOrder(show+testcloud.VirtualFunction2, "slot 5", show+testcloud.PhysicalFunction, second.ID)
 		c.wantOmitted(out, first.ID)
-		c.wantInOrder(show+testcloud.SetMate, "slot 17", "slot 18", "0/2 free, set", other.ID)
+		c.wantInOrder(show+testcloud.SetMate, "slot 17", "slot 18", "0/2 free, set", other.ID, "Cleanup: cleaned between tenants")
 		c.wantInOrder("device show "+c.host.Provider(testcloud.Drive).Device().UUID, "serial number S1-", other.ID, "cleaned", "bound to")
 
 		c.run("device disable compute-1 "+testcloud.GPU+" --reason fan", 0, "")
-		c.wantInOrder(show+testcloud.GPU, "Servers: none", "disabled: fan", "device enable", "device disable by")
+		c.wantInOrder(show+testcloud.GPU, "Servers: none", "Cleanup: not cleaned between tenants", "disabled: fan", "device enable", "device disable by")
 		c.run(show+"0000:ee:00.0", 1, "unknown device")
 		c.run("device show other "+gpu, 1, "unknown device")
 		c.run("device show "+first.ID, 1, "unknown device")
@@ -65,11 +65,24 @@ func TestDeviceShowCoversVirtualFunctionsSetsAndDrives(t *testing.T) {
 	})
 }
 
+func TestDeviceShowSaysWhichFunctionsOfACardAreCleaned(t *testing.T) {
+	hardware := testcloud.StandardHardware()
+	hardware.Config = selectPCI(`[{"product_id": "73ae", "cleanup_command": ["/bin/sh"]}, {"product_id": "73a1"}]`)
+	withHost(t, hardware, func(c cloud) {
+		c.wantInOrder("device show compute-1 "+testcloud.PhysicalFunction,
+			"Cleanup: "+testcloud.VirtualFunction1+","+testcloud.VirtualFunction2+" cleaned", testcloud.PhysicalFunction+" not cleaned")
+	})
+}
+
 func TestDeviceShowGivesAFailedCleanupAndItsOverride(t *testing.T) {
 	withCloud(t, func(c cloud) {
 		c.host.Hardware.Config = selectPCI(`{"vendor_id": "10de", "cleanup_command": ["/bin/false"]}`)
 		c.rebootWith(listCards("first", "second"))
-		out := c.wantInOrder("device show cn1 "+gpu, "slot 1, serial number first", "error", "exit status 1", "remedy:")
+		out := c.wantInOrder("device show cn1 "+gpu, "slot 1, serial number first", "error", "exit status 1", "remedy:", "agent retries", "mark-clean")
+		c.wantOmitted(c.Log.String(), "nvme erase failed")
+		if want := "card unschedulable until a retry succeeds"; !strings.Contains(c.Log.String(), want) {
+			c.Errorf("want %q in the log", want)
+		}
 		c.wantOmitted(out, otherGPU, "earlier cards")
 		c.run("device show --serial first", 1, "still fitted")
 		c.run("device mark-clean cn1 "+gpu+" --reason ticket-7", 0, "")

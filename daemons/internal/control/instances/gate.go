@@ -128,20 +128,25 @@ func (g *Gate) Check(ctx context.Context, device, attempt string, owners []cybor
 		return g.Store.SetEraseWait(ctx, device, "", "")
 	}
 	if c.State != nvme.Failed { // a refused retry does not wait, and keeps the error of its card
-		g.noteWait(ctx, device, c.Host, owners, r)
+		g.noteWait(ctx, device, c, owners, r)
 	}
 	return &cyborg.CleanupError{UUID: device, State: string(c.State), Reason: r.describe(device)}
 }
 
 // noteWait adds a drive to the watch list and stores why its erase is delayed. It logs the reason whenever it changes.
-func (g *Gate) noteWait(ctx context.Context, device, host string, owners []cyborg.DataOwner, r ruling) {
+func (g *Gate) noteWait(ctx context.Context, device string, c store.EraseCandidate, owners []cyborg.DataOwner, r ruling) {
 	reason := r.describe(device)
 	if g.waiting.add(device, reason, owners, time.Now()) {
-		log := g.Log.With("device", device, "host", host, "instance", r.instance, "reason", reason)
-		if r.cause != nil {
+		log := g.Log.With("device", device, "host", c.Host, "instance", r.instance, "reason", reason)
+		switch {
+		case r.cause != nil && c.IsDrive:
 			log.WarnContext(ctx, "cannot verify that the nvme drive is unused; erase delayed", "error", r.cause)
-		} else {
+		case r.cause != nil:
+			log.WarnContext(ctx, "cannot verify that the card is unused; cleanup delayed", "error", r.cause)
+		case c.IsDrive:
 			log.InfoContext(ctx, "nvme erase delayed")
+		default:
+			log.InfoContext(ctx, "device cleanup delayed")
 		}
 	}
 	g.saveReason(ctx, device, r.instance, reason)

@@ -64,7 +64,7 @@ func (g *Gate) pollDrive(ctx context.Context, device string) error {
 		return err
 	}
 	if r.reason != erasepolicy.EraseNow {
-		g.noteWait(ctx, device, c.Host, owners, r)
+		g.noteWait(ctx, device, c, owners, r)
 		return nil
 	}
 	g.waiting.remove(device)

@@ -62,6 +62,9 @@ func TestCleaningPageChangesTheDriverUnderAServerAndKeepsItsProfile(t *testing.T
 		if got := h.Memory.Read(first); got != data {
 			c.Errorf("the held card has %q, want its server's data", got)
 		}
+		if out := c.Manage("device", "show", pageHost, first); !strings.Contains(out.Stdout, "Cleanup: cleaned") {
+			c.Errorf("device show = %+v, want the held card to be cleaned between tenants", out)
+		}
 		if problems := c.ListProblems(); len(problems) > 0 {
 			c.Errorf("problems: %+v, want none", problems)
 		}
