@@ -27,6 +27,7 @@ body:
       label: Recording of the host
       description: >-
         Run `cyborg-agent record host.json` as root on the compute host, and drop the file here. Compress it with gzip if it is too large.
+        If the card is on vfio-pci or has vGPUs, add `--read-assigned`, which records its serial number and link as a running agent reads them.
         The command changes nothing on the host, and replaces host names and serial numbers with pseudonyms. The file becomes public, so read it first.
     validations:
       required: true

@@ -8,6 +8,9 @@ import (
 // devicesDir holds one link for each PCI function.
 const devicesDir = "bus/pci/devices"
 
+// mdevsDir holds one link for each mediated device.
+const mdevsDir = "bus/mdev/devices"
+
 // treatment says how an entry of sysfs enters a recording.
 type treatment int
 
@@ -25,17 +28,16 @@ const (
 type permission struct {
 	names     *regexp.Regexp
 	treatment treatment
-	// accessesDevice is true if the kernel asks the device, and does not answer from memory.
-	accessesDevice bool
+	access    deviceAccess
 }
 
 func allow(t treatment, pattern string) permission {
 	return permission{names: regexp.MustCompile(`^(` + pattern + `)$`), treatment: t}
 }
 
-func allowUnlessAssigned(t treatment, pattern string) permission {
+func allowUnlessAssigned(access deviceAccess, t treatment, pattern string) permission {
 	p := allow(t, pattern)
-	p.accessesDevice = true
+	p.access = access
 	return p
 }
 
@@ -57,16 +59,18 @@ var functionAllowlist = []permission{
 	allow(asDirectory, `mdev_supported_types|`+mdevTypePattern+`(/devices(/`+uuidPattern+`)?)?|`+uuidPattern+`(/mdev_type)?`),
 	allow(asText, mdevTypePattern+`/(name|device_api|available_instances)`),
 	allow(asDirectory, `fpga(/[^/]+)?|`+fpgaPartPattern),
-	allowUnlessAssigned(asText, fpgaPartPattern+`/(afu_id|pr/interface_id)`),
-	allowUnlessAssigned(asConfigSpace, `config`),
-	allowUnlessAssigned(asSerial, `serial_number`),
-	allowUnlessAssigned(asText, `(current|max)_link_(width|speed)`),
+	allowUnlessAssigned(ofWatchedFunctions, asText, fpgaPartPattern+`/(afu_id|pr/interface_id)`),
+	allowUnlessAssigned(ofEveryFunction, asConfigSpace, `config`),
+	allowUnlessAssigned(ofEveryFunction, asSerial, `serial_number`),
+	allowUnlessAssigned(ofWatchedFunctions, asText, `(current|max)_link_(width|speed)`),
 }
 
 // hostAllowlist lists what may be read elsewhere in sysfs.
 var hostAllowlist = []permission{
 	allow(asDirectory, devicesDir+`|bus/pci/slots(/[^/]+)?|kernel/iommu_groups(/\d+)?|class/vfio-dev|class/vfio/\d+`),
 	allow(asText, `bus/pci/slots/[^/]+/address|kernel/iommu_groups/\d+/name|devices/.+/firmware_node/path`),
+	allow(asDirectory, mdevsDir),
+	allow(asLink, mdevsDir+`/`+uuidPattern+`(/mdev_type|/iommu_group)?`),
 }
 
 var functionName = regexp.MustCompile(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)

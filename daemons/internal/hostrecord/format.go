@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/internal/recordingfile"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
@@ -25,7 +26,7 @@ const formatVersion = 1
 
 // The limits of a recording. A function takes about 20 entries of 150 bytes each.
 const (
-	maxFileSize   = 64 << 20
+	maxFileSize   = recordingfile.MaxSize
 	maxEntries    = 250_000 // in the tree, including implied directories
 	maxNameLength = 1024
 	maxDrives     = 4096
@@ -178,7 +179,14 @@ func readFile(name string) ([]byte, error) {
 // parse decodes and checks a recording.
 func parse(content []byte) (*Recording, recorded.Tree, error) {
 	if len(content) > maxFileSize {
-		return nil, nil, fmt.Errorf("it exceeds the limit of %d MiB", maxFileSize>>20)
+		return nil, nil, recordingfile.ErrTooLarge
+	}
+	content, err := recordingfile.Unwrap(content)
+	if errors.Is(err, recordingfile.ErrTooLarge) {
+		return nil, nil, err
+	}
+	if err != nil {
+		return nil, nil, describeDamage(err)
 	}
 	// A small value takes far more memory than text, so the values are counted before they are decoded.
 	const maxValues = 8 * maxEntries
@@ -186,7 +194,7 @@ func parse(content []byte) (*Recording, recorded.Tree, error) {
 		return nil, nil, fmt.Errorf("it exceeds the limit of %d values", maxValues)
 	}
 	var r Recording
-	err := json.Unmarshal(content, &r)
+	err = json.Unmarshal(content, &r)
 	switch {
 	case r.Format > formatVersion:
 		return nil, nil, fmt.Errorf("it has format %d, and this release reads up to %d; use a newer release", r.Format, formatVersion)

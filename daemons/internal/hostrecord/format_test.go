@@ -55,6 +55,34 @@ func TestDamagedRecordingIsRefusedWithItsCause(t *testing.T) {
 	}
 }
 
+func TestWrappedRecordingLoads(t *testing.T) {
+	t.Parallel()
+	content := []byte("\ufeff```json\n{\"format\": 1, " + smallTree + "}\n```\n")
+	replay, err := unpack(content)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer replay.Close()
+	for _, tree := range []sysfs.FS{replay.Tree(), loadAsImporter(t, content)} {
+		if devices, _, err := tree.Scan(); len(devices) != 1 {
+			t.Errorf("got %v and %v, want one device", devices, err)
+		}
+	}
+}
+
+func TestObstacleThatAnEarlierReleaseCutReplaysWhole(t *testing.T) {
+	t.Parallel()
+	replay, err := unpack([]byte(`{"drives": {"0000:5e:00.0": {"serial": "S", "obstacle": "it holds non (details are not recorded)"}}, ` + smallTree + `}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer replay.Close()
+	state, err := os.ReadFile(filepath.Join(replay.dir, stateDir, "nvme", "S@0000:5e:00.0", "drive.json"))
+	if want := "it holds non-zero or unreadable blocks"; !strings.Contains(string(state), want) {
+		t.Errorf("got %s and %v, want %q", state, err, want)
+	}
+}
+
 func TestOversizedRecordingIsRefused(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "host.json")

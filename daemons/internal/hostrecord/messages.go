@@ -52,6 +52,11 @@ func restoreError(text string) error {
 
 const blockDevicePattern = `(nvme\d+n\d+|md\d+|pmem\d+|bcache\d+)(p\d+)?|[shv]d[a-z]{1,3}\d*|dm-\d+`
 
+const (
+	plainWord      = `(non-zero|vfio-pci|pci-stub|[a-z]+('s)?)`
+	withoutDetails = " (details are not recorded)"
+)
+
 var (
 	// plainUse matches the start of a use that names only the kernel's devices and drivers.
 	plainUse = regexp.MustCompile(`^((` + blockDevicePattern + `) (is mounted|is swap|holds a mounted \w+ file system|is part of (the btrfs file system|` +
@@ -59,8 +64,11 @@ var (
 		`the driver [\w-]+ has [0-9a-f:.]+)`)
 	// interfaceUse captures the one or two interfaces of a use, each with the words that follow it.
 	interfaceUse = regexp.MustCompile(`^(\S+)( carries (?:a|the default) route$| is a port of | is below )(?:([^\s,]+)(, which carries (?:a|the default) route)?)?$`)
-	// firstClause matches a reason up to where its details begin. A word with a digit or a capital can be a serial number.
-	firstClause = regexp.MustCompile(`^(it holds the data of|([a-z]+\b ?)+)`)
+	// firstClause matches a reason up to where its details begin. A word with a digit, a capital or a hyphen can be a serial
+	// number, so only known ones are kept.
+	firstClause = regexp.MustCompile(`^(it holds namespace \d+, which cannot be read|(` + plainWord + ` )*(` + plainWord + `([,:;]|$))?)`)
+	// clauseEnd matches what only introduces the details.
+	clauseEnd = regexp.MustCompile(`( (at|by|byte|for|from|in|of|on|through|to|with))*[ ,:;]*$`)
 )
 
 // describeUses returns how the host uses a function, without the names that its operator or a tenant has chosen.
@@ -80,10 +88,21 @@ func describeUses(uses []string, p *pseudonyms) (described []string) {
 
 // describeObstacle returns the first clause of the reason why a drive is not reported.
 func describeObstacle(reason string, p *pseudonyms) string {
+	if strings.HasPrefix(reason, "it holds the data of ") { // an owner's name can consist of plain words
+		return "it holds the data of an owner" + withoutDetails
+	}
 	reason = p.scrub(reason)
-	clause := strings.TrimSpace(firstClause.FindString(reason))
+	clause := firstClause.FindString(reason)
 	if clause == reason {
 		return clause
 	}
-	return strings.TrimSpace(clause + " (details are not recorded)")
+	return strings.TrimSpace(clauseEnd.ReplaceAllString(clause, "") + withoutDetails)
+}
+
+// restoreObstacle completes the reason that earlier releases cut in the middle of a word.
+func restoreObstacle(recorded string) string {
+	if recorded == "it holds non"+withoutDetails {
+		return "it holds non-zero or unreadable blocks" + withoutDetails
+	}
+	return recorded
 }

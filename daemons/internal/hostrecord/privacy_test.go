@@ -109,6 +109,7 @@ func TestReasonsAndErrorsLoseTheirDetails(t *testing.T) {
 	t.Parallel()
 	for _, reason := range []string{
 		"it holds the data of instance acme; run adopt", "withdrawn: acme", "it holds data of the host (nvme0n1 is mounted on /acme)", "Acme",
+		"drive acme-one of 0000:5e:00.0 may now be at another address",
 		"drive 21acme03 of 0000:5e:00.0 may now be at another address",
 	} {
 		if got := describeObstacle(reason, newPseudonyms()); strings.Contains(strings.ToLower(got), "acme") || got == "" {
@@ -120,6 +121,26 @@ func TestReasonsAndErrorsLoseTheirDetails(t *testing.T) {
 	} {
 		if got := describeError(err); strings.Contains(got, "acme") || got == "" {
 			t.Errorf("%q became %q", err, got)
+		}
+	}
+}
+
+func TestObstacleKeepsAWholeClause(t *testing.T) {
+	t.Parallel()
+	const cut = " (details are not recorded)"
+	for reason, want := range map[string]string{
+		"it holds non-zero or unreadable blocks in 3 of 187 samples; adopt it": "it holds non-zero or unreadable blocks" + cut,
+		"it holds data at byte 512 of namespace 1; adopt it":                   "it holds data" + cut,
+		"it holds namespace 2, which cannot be read; adopt it":                 "it holds namespace 2, which cannot be read" + cut,
+		"it holds the data of instance acme; adopt it":                         "it holds the data of an owner" + cut,
+		"it holds data of the host (nvme0n1 is mounted on /acme)":              "it holds data of the host" + cut,
+		"it is new and is bound to vfio-pci: bind it":                          "it is new and is bound to vfio-pci" + cut,
+		"it is allocated through pci_driver and is left alone":                 "it is allocated" + cut,
+		"the host uses it: nvme0n1 is swap":                                    "the host uses it" + cut,
+		"its controller does not answer":                                       "its controller does not answer",
+	} {
+		if got := describeObstacle(reason, newPseudonyms()); got != want {
+			t.Errorf("%s\ngot  %s\nwant %s", reason, got, want)
 		}
 	}
 }

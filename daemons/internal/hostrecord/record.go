@@ -18,13 +18,15 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/internal/sysfstap"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/mdev"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Source is the host to record. All fields are required.
+// Source is the host to record. All fields but the Booleans are required.
 type Source struct {
 	Sysfs string
 	// Host supplies the device names, the drives and the names of custom drivers. Its PCI tree is not used.
@@ -33,7 +35,13 @@ type Source struct {
 	Version string // of the agent
 	// ReadTimeout limits a read from sysfs. A card that exceeds it is recorded as hung.
 	ReadTimeout time.Duration
+	// ReadsAssigned allows the reads from sysfs that a running agent makes of a function that a guest may have.
+	ReadsAssigned bool
+	// IsCopy means that Sysfs is a copy. The local drives, state directory and /proc are then not read.
+	IsCopy bool
 }
+
+const gapCopy = "a copy of sysfs was read"
 
 // recorder is one run of [Record].
 type recorder struct {
@@ -58,8 +66,8 @@ func (t scannedTree) Scan() ([]pci.Device, []pci.Warning, error) {
 	return slices.Clone(t.devices), nil, nil
 }
 
-// Record records a host. It changes nothing, and accesses no device that a guest may have. It fails only if the PCI
-// functions cannot be listed or ctx ends; [Recording.ListGaps] tells what else it could not read.
+// Record records a host. It changes nothing, and accesses no device that a guest may have, except as [Source.ReadsAssigned]
+// allows. It fails only if the PCI functions cannot be listed or ctx ends; [Recording.ListGaps] tells what else it could not read.
 func Record(ctx context.Context, s Source) (*Recording, error) {
 	r := &recorder{
 		Source: s, options: drivers.OptionsOf(s.Config), files: newTreeObserver(s.Sysfs), names: newPseudonyms(),
@@ -69,11 +77,18 @@ func Record(ctx context.Context, s Source) (*Recording, error) {
 			HostUses: map[hardware.Address][]string{}, Drives: map[hardware.Address]*driveFact{},
 		},
 	}
+	if s.IsCopy {
+		r.omitLocalState()
+	}
+	r.files.setRule(assignedRule{readsAsAgent: s.ReadsAssigned})
 	r.tree.FS = sysfs.New(s.Sysfs).Isolated(s.ReadTimeout)
 	sysfstap.Attach(&r.tree.FS, r.files)
 	var err error
 	if r.tree.devices, _, err = r.tree.FS.Scan(); err != nil {
 		return nil, err
+	}
+	if s.ReadsAssigned {
+		r.files.setRule(assignedRule{readsAsAgent: true, isWatched: r.findWatched(ctx)})
 	}
 	r.readFunctions()
 	r.runCardDrivers(ctx)
@@ -99,6 +114,23 @@ func Record(ctx context.Context, s Source) (*Recording, error) {
 	return r.result, ctx.Err()
 }
 
+// omitLocalState keeps the drivers from the state directory and the drives, which do not belong to a copy.
+func (r *recorder) omitLocalState() {
+	r.options.StateDir = ""
+	r.options.Enabled = slices.DeleteFunc(slices.Clone(r.options.Enabled), func(name string) bool { return name == nvmedriver.Name })
+	r.result.addGap(gapCopy, "the agent's state directory")
+}
+
+// hasForeignProc reports whether the local /proc is next to a copy, as it is for a copy in the root directory.
+func (r *recorder) hasForeignProc() bool {
+	if !r.IsCopy {
+		return false
+	}
+	adjacent, adjacentErr := os.Stat(filepath.Join(r.Sysfs, "..", "proc"))
+	local, localErr := os.Stat("/proc")
+	return adjacentErr == nil && localErr == nil && os.SameFile(adjacent, local)
+}
+
 // readFunctions runs the readers that the agent uses besides the scan. The tap records their results and errors.
 func (r *recorder) readFunctions() {
 	devices := r.tree.devices
@@ -110,6 +142,7 @@ func (r *recorder) readFunctions() {
 	}
 	r.tree.LacksIOMMU()
 	_, _ = r.tree.PortErrors()
+	_, _, _ = r.tree.Mdevs()
 	sysfs.ReadVGPUTypes(r.tree, devices)
 	for _, d := range devices {
 		r.tree.LacksVFIODriver(d)
@@ -129,20 +162,34 @@ func (r *recorder) readFunctions() {
 
 // runCardDrivers runs the discovery of every vendor's driver, so that a replay can also enable another one.
 func (r *recorder) runCardDrivers(ctx context.Context) {
-	options := r.options
 	for _, name := range cards.Known() {
-		options.Enabled = []string{name}
-		loaded, _ := drivers.Load(options, drivers.Host{PCI: r.tree, Names: r.Host.Names}) // a replay shows errors in the options
-		for _, driver := range loaded {
-			_, _ = driver.Discover(ctx) // the tap records the errors
+		r.discover(ctx, name)
+	}
+}
+
+// discover returns the devices that a built-in driver reports.
+func (r *recorder) discover(ctx context.Context, driverName string) (reported []reconcile.Device) {
+	options := r.options
+	options.Enabled = []string{driverName}
+	loaded, _ := drivers.Load(options, drivers.Host{PCI: r.tree, Names: r.Host.Names, Drives: r.drives}) // a replay shows errors in the options
+	for _, driver := range loaded {
+		found, _ := driver.Discover(ctx) // the tap records the errors
+		for _, device := range found {
+			if converted, err := inventory.Reported(device); err == nil {
+				reported = append(reported, converted)
+			}
 		}
 	}
+	return reported
 }
 
 // readDrives surveys every drive, and then lets the NVMe driver judge the selected ones by its state directory.
 func (r *recorder) readDrives(ctx context.Context) {
 	for _, d := range r.tree.devices {
-		if d.Class.Excluded() {
+		switch isDrive := d.Class.Excluded(); {
+		case isDrive && r.IsCopy:
+			r.result.addGap(gapCopy, "the drives")
+		case isDrive:
 			r.drives.survey(ctx, d.Address.String())
 		}
 	}
@@ -182,9 +229,14 @@ func (r *recorder) readDrives(ctx context.Context) {
 }
 
 func (r *recorder) addHostUses() {
+	const subject = "the host's own use of its functions"
+	if r.hasForeignProc() {
+		r.result.addGap(gapCopy, subject)
+		return
+	}
 	uses, err := r.tree.HostUses()
 	if err != nil {
-		r.result.addGap(describeError(err), "the host's own use of its functions")
+		r.result.addGap(describeError(err), subject)
 	}
 	for address, texts := range uses {
 		r.result.HostUses[hardware.Address(address)] = describeUses(texts, r.names)
@@ -193,6 +245,9 @@ func (r *recorder) addHostUses() {
 
 // addDevNames adds the interface names that the agent remembers for functions that have lost them to a guest.
 func (r *recorder) addDevNames() {
+	if r.IsCopy {
+		return
+	}
 	var remembered map[hardware.Address]devNames
 	content, err := os.ReadFile(r.options.StateFile(drivers.DevNamesFile))
 	if err == nil {
@@ -226,6 +281,9 @@ func (r *recorder) addVersions() {
 	files := map[string]string{
 		"kernel": "../proc/sys/kernel/osrelease", "machine_vendor": "class/dmi/id/sys_vendor", "machine_model": "class/dmi/id/product_name",
 		"machine_firmware": "class/dmi/id/bios_version",
+	}
+	if r.hasForeignProc() {
+		delete(files, "kernel")
 	}
 	for _, d := range r.tree.devices {
 		if d.Driver != "" {

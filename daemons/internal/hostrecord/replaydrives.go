@@ -43,7 +43,8 @@ func buildDriveStates(r *Recording) (recorded.Tree, error) {
 			continue
 		}
 		state := driveState{
-			Version: 1, Address: address.String(), Drive: fact.toDrive(), Plugged: plugToken, AdmittedAt: r.Time, WaitReason: fact.Obstacle,
+			Version: 1, Address: address.String(), Drive: fact.toDrive(), Plugged: plugToken, AdmittedAt: r.Time,
+			WaitReason: restoreObstacle(fact.Obstacle),
 		}
 		if fact.IsReported {
 			state.Admission = "the conductor knew it"

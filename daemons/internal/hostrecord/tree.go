@@ -15,26 +15,22 @@ import (
 	"syscall"
 
 	"github.com/go-cyborg/cyborg/internal/hwtext"
-	"github.com/go-cyborg/cyborg/internal/pcibind"
 	"github.com/go-cyborg/cyborg/internal/sysfstap"
 )
 
-// Reasons for gaps.
-const (
-	gapAssigned   = "a guest may have the function, so only what the kernel knows of it was read"
-	gapNotAllowed = "the recorder does not know whether it is safe to publish"
-)
+const gapNotAllowed = "the recorder does not know whether it is safe to publish"
 
 // treeObserver is the tap of a recording. It keeps the original values until addTo replaces their identifiers.
 type treeObserver struct {
 	root string
 
 	mu        sync.Mutex
+	rule      assignedRule
 	entries   map[string]observedEntry // by the name that the reader used
 	locations map[string]string        // the target of each function's link; "" if it is no link
 	failures  map[string]error
 	dsns      map[string]string // by function
-	assigned  map[string]bool   // the functions that were left alone
+	assigned  map[string]string // why a function was left alone
 	refused   map[string]bool   // the names outside the allowlist, without their function
 }
 
@@ -46,30 +42,32 @@ type observedEntry struct {
 func newTreeObserver(root string) *treeObserver {
 	return &treeObserver{
 		root: root, entries: map[string]observedEntry{}, locations: map[string]string{}, failures: map[string]error{},
-		dsns: map[string]string{}, assigned: map[string]bool{}, refused: map[string]bool{},
+		dsns: map[string]string{}, assigned: map[string]string{}, refused: map[string]bool{},
 	}
 }
 
-// mayBeAssigned reports whether a guest may have a function, or a mediated device on it. Only opening a VFIO group would
-// tell for certain, and that can make a starting guest fail.
-func mayBeAssigned(root, function string) bool {
-	f := pcibind.Function{Sysfs: root, Address: function}
-	mdevs, _ := fs.Glob(os.DirFS(f.Path("")), "mdev_supported_types/*/devices/*") // the pattern is valid
-	return len(mdevs) > 0 || f.MayHaveVFIODriver()
+func (o *treeObserver) setRule(rule assignedRule) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rule = rule
 }
 
 // Permit implements [sysfstap.Tap]. To the reader, a refused entry does not exist.
 func (o *treeObserver) Permit(name string) error {
 	function, rest := splitName(name)
 	p, isAllowed := findPermission(name)
-	isAssigned := p.accessesDevice && mayBeAssigned(o.root, function)
+	isAssigned := p.access != fromMemory && mayBeAssigned(o.root, function)
 	if isAllowed && !isAssigned {
 		return nil
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if isAssigned {
-		o.assigned[function] = true
+		reason := o.rule.findRefusal(function, p.access)
+		if reason == "" {
+			return nil
+		}
+		o.assigned[function] = reason
 	} else {
 		o.refused[rest] = true
 	}
@@ -137,13 +135,19 @@ func (o *treeObserver) noteFailure(function string, err error) {
 func (o *treeObserver) addTo(r *Recording, p *pseudonyms) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	add := func(name string, n node) { r.Tree[sysfsPrefix+p.replaceHexIdentifiers(name)] = n }
+	add := func(name string, n node) {
+		key := sysfsPrefix + p.replaceHexIdentifiers(name)
+		if r.Tree[key].Link == "" { // one reader lists mdev_type as a directory, and another reads it as a link
+			r.Tree[key] = n
+		}
+	}
 	for function, target := range o.locations {
 		if target != "" {
 			add(devicesDir+"/"+function, node{Link: p.replaceHexIdentifiers(target)})
 		}
 	}
 	for name, entry := range o.entries {
+		name = o.followMdevLink(name)
 		function, rest := splitName(name)
 		if target := o.locations[function]; target != "" {
 			name = path.Join(devicesDir, target, rest)
@@ -171,14 +175,23 @@ func (o *treeObserver) addTo(r *Recording, p *pseudonyms) {
 	o.addGaps(r, p)
 }
 
+// followMdevLink returns the location of an entry that was read through a link in mdevsDir. Any other name stays.
+func (o *treeObserver) followMdevLink(name string) string {
+	link := path.Dir(name)
+	if path.Dir(link) != mdevsDir {
+		return name
+	}
+	return path.Join(mdevsDir, string(o.entries[link].content), path.Base(name))
+}
+
 func (o *treeObserver) addGaps(r *Recording, p *pseudonyms) {
 	for name, err := range o.failures {
 		name = p.replaceHexIdentifiers(name)
 		r.Failures[name] = describeError(err)
 		r.addGap(describeError(err), sysfsPrefix+name)
 	}
-	for function := range o.assigned {
-		r.addGap(gapAssigned, function)
+	for function, reason := range o.assigned {
+		r.addGap(reason, function)
 	}
 	for name := range o.refused {
 		r.addGap(gapNotAllowed, p.scrub(path.Base(name)))

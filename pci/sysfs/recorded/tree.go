@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/internal/recordingfile"
 )
 
 // Tree maps slash-separated paths below the sysfs root to nodes. Parent
@@ -24,8 +26,13 @@ type Node struct {
 	Content []byte
 }
 
-// ParseJSON reads a recorded tree.
+// ParseJSON reads a recorded tree. The data may have a byte-order mark, be inside a Markdown code fence, and be compressed with
+// gzip. Compressed data may expand to at most 64 MiB.
 func ParseJSON(data []byte) (Tree, error) {
+	data, err := recordingfile.Unwrap(data)
+	if err != nil {
+		return nil, fmt.Errorf("read a recorded sysfs tree: %w", err)
+	}
 	var file struct {
 		Tree map[string]struct {
 			Dir  bool    `json:"dir"`

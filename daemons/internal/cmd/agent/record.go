@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
@@ -13,14 +14,21 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-const flagRecording = "recording"
+const (
+	flagRecording = "recording"
+	flagSysfs     = "sysfs"
+)
 
 func (d Daemon) recordCommand() cli.Command {
 	return cli.Command{
 		Use: "record [FILE]", Short: "Record this host's hardware and device rules for a bug report",
-		Long: "Writes a new FILE, or to standard output. Changes nothing else, contacts no service and touches no device that a guest may have. " +
+		Long: "Writes a new FILE, or to standard output. Changes nothing else, contacts no service and by default touches no device that a guest may have. " +
 			"Host names, serial numbers and other identifiers become pseudonyms.",
 		Example: Program + " record host.json", MaxArgs: 1, Run: d.withHost(Daemon.recordHost),
+		Flags: []config.Option{
+			cli.BoolFlag(hostrecord.FlagReadAssigned, "also read the serial number and link of a device that a guest may have, as a running agent does"),
+			cli.StringFlag(flagSysfs+" DIR", "read this copy of a host's /sys, and none of this host's devices or state"),
+		},
 	}
 }
 
@@ -39,7 +47,7 @@ func (d Daemon) withHost(body func(Daemon, context.Context, *cli.Call, *config.C
 			}
 			return body(d, ctx, call, cfg)
 		}
-		if call.IsSet("sysfs") {
+		if call.IsSet(flagSysfs) {
 			return cli.Usagef("--sysfs and --recording exclude each other")
 		}
 		replay, err := hostrecord.Open(call.String(flagRecording))
@@ -53,8 +61,17 @@ func (d Daemon) withHost(body func(Daemon, context.Context, *cli.Call, *config.C
 }
 
 func (d Daemon) recordHost(ctx context.Context, call *cli.Call, cfg *config.Config) error {
+	isCopy := false
+	if call.IsSet(flagSysfs) {
+		d.Sysfs = call.String(flagSysfs)
+		if d.Sysfs == "" {
+			return cli.Usagef("--sysfs needs a directory")
+		}
+		isCopy = filepath.Clean(d.Sysfs) != "/sys"
+	}
 	recording, err := hostrecord.Record(ctx, hostrecord.Source{
 		Sysfs: d.Sysfs, Host: d.DriverHost(nil), Config: cfg, Version: service.Version(), ReadTimeout: cardReadTimeout,
+		ReadsAssigned: call.Bool(hostrecord.FlagReadAssigned), IsCopy: isCopy,
 	})
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ const busyHostDevices = `
 0000:1a:00.0  10de  20b5  0302  -  0  iommu=3
 0000:1b:00.0  10de  20b5  0302  vfio-pci  0  iommu=4 dsn=48-b0-2d-ff-ff-7c-1e-9b serial=48-b0-2d-ff-ff-7c-1e-9b
 0000:1c:00.0  10de  20b5  0302  -  0  iommu=5
-0000:25:00.0  10de  1eb8  0302  nvidia  0  iommu=6
+0000:25:00.0  10de  1eb8  0302  nvidia  0  iommu=6 serial=1324021047639
 0000:3b:00.0  15b3  101d  0200  mlx5_core  1  iommu=7 net=enxb8cef6a1b2c3
 0000:3b:00.1  15b3  101d  0200  vfio-pci  1  iommu=8
 0000:3c:00.0  8086  1572  0200  i40e  1  iommu=9 net=uplink-acme
@@ -129,8 +129,9 @@ func newBusyHost(t *testing.T) *driveHost {
 
 		mdevType + "name": text("GRID T4-1B\n"), mdevType + "device_api": text("vfio-pci\n"), mdevType + "available_instances": text("3\n"),
 		mdevType + "devices/" + mdevUUID:                                 {Dir: true},
-		"sys/devices/pci0000:25/0000:25:00.0/" + mdevUUID + "/mdev_type": {Dir: true},
-		port + "afu_id": text(imageUUID + "\n"),
+		"sys/devices/pci0000:25/0000:25:00.0/" + mdevUUID + "/mdev_type": {Link: "../mdev_supported_types/nvidia-222"},
+		"sys/bus/mdev/devices/" + mdevUUID:                               {Link: "../../../devices/pci0000:25/0000:25:00.0/" + mdevUUID},
+		port + "afu_id":                                                  text(imageUUID + "\n"),
 
 		"proc/net/route":            text("enxb8cef6a1b2c3\t00000000\t0102000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n"),
 		"proc/self/mountinfo":       text(""),
@@ -169,12 +170,12 @@ func newBusyHost(t *testing.T) *driveHost {
 }
 
 // record records the host, and returns the file and the command's messages.
-func (h *driveHost) record(t *testing.T) (file, messages string) {
+func (h *driveHost) record(t *testing.T, flags ...string) (file, messages string) {
 	t.Helper()
 	guarded := *h
 	guarded.daemon.Drives = guardedDrives{h.drives, t}
 	file = filepath.Join(t.TempDir(), "host.json")
-	code, _, messages := guarded.run(t, "record", file)
+	code, _, messages := guarded.run(t, append([]string{"record", file}, flags...)...)
 	if code != 0 {
 		t.Fatalf("record: exit code %d: %s", code, messages)
 	}
@@ -283,14 +284,17 @@ func TestPlanExaminesOnlyItsDrive(t *testing.T) {
 func TestRecordingHasNoIdentifierOrSecret(t *testing.T) {
 	t.Parallel()
 	h := newBusyHost(t)
-	file, _ := h.record(t)
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
+	usual, _ := h.record(t)
+	withAssigned, _ := h.record(t, "--read-assigned")
+	content := []byte(readRecording(t, usual) + readRecording(t, withAssigned))
+	for _, want := range []string{guestsCard + "/config", guestsCard + "/serial_number", "0000:25:00.0/serial_number", "/sys/bus/mdev/devices/"} {
+		if !strings.Contains(string(content), want) {
+			t.Errorf("the recordings lack %s", want)
+		}
 	}
 	leaks := hostrecordtest.FindLeaks(t, content,
 		"rack7", "example.net", "hunter", "acme", "S4CNNX", "PHLJ9133002C", "692251001124", "MT2042X07781", "48-b0-2d-ff-ff-7c-1e-9a", "7c-1e-9b",
-		"b8cef6a1b2c", mdevUUID, imageUUID, instanceUUID, "55aa0c9be214", filepath.Dir(h.config))
+		"48-b0-2d-ff-ff-7c-1e-9b", "1324021047639", "b8cef6a1b2c", mdevUUID, imageUUID, instanceUUID, "55aa0c9be214", filepath.Dir(h.config))
 	if len(leaks) > 0 {
 		t.Errorf("the recording contains %q", leaks)
 	}
@@ -327,6 +331,7 @@ func TestRecordingWritesNothingOnTheHost(t *testing.T) {
 	}
 	before := listChanges()
 	h.record(t)
+	h.record(t, "--read-assigned")
 	if diff := cmp.Diff(before, listChanges()); diff != "" {
 		t.Errorf("sysfs and the state directory (-before +after):\n%s", diff)
 	}
@@ -461,6 +466,8 @@ func TestRecordingCommandsRefuseWrongArguments(t *testing.T) {
 		want string
 	}{
 		{[]string{"record", file}, "exists; remove it"},
+		{[]string{"record", "--sysfs", ""}, "--sysfs needs"},
+		{[]string{"record", "--sysfs", t.TempDir()}, "bus/pci/devices"},
 		{[]string{"explain", "--recording", h.config}, "is no recording"},
 		{[]string{"explain", "--recording", ""}, "read the recording"},
 		{[]string{"explain", "--recording", file, "--sysfs", h.daemon.Sysfs}, "exclude each other"},
