@@ -14,8 +14,8 @@ type ddl struct {
 	// empty for a change that may be repeated.
 	pending string
 	args    []any
-	// extendsEnum is set for a change that only adds values to an ENUM column.
-	extendsEnum bool
+	// enum replaces sql in a change that only adds values to an ENUM column.
+	enum *enumColumn
 }
 
 // Queries for [ddl.pending] on MySQL.
@@ -42,24 +42,6 @@ func addColumn(table, column, definition string) ddl {
 
 func dropColumn(table, column string) ddl {
 	return ddl{table: table, sql: "ALTER TABLE " + table + " DROP COLUMN " + column, pending: hasColumn, args: []any{table, column}}
-}
-
-// extendEnum returns the change that gives an ENUM column the values. A column that has them all stays as it is, because it
-// may also have those of a later revision.
-func extendEnum(table, column string, values ...string) ddl {
-	args := []any{table, column}
-	var lacksValue []string
-	for _, value := range values {
-		lacksValue = append(lacksValue, "column_type NOT LIKE ?")
-		args = append(args, "%'"+value+"'%")
-	}
-	return ddl{
-		table:       table,
-		sql:         "ALTER TABLE " + table + " MODIFY " + column + " " + enum(values...) + " NOT NULL",
-		pending:     hasColumn + " AND data_type = 'enum' AND (" + strings.Join(lacksValue, " OR ") + ")",
-		args:        args,
-		extendsEnum: true,
-	}
 }
 
 func addIndex(table, index, column string) ddl {
@@ -89,6 +71,9 @@ func (d ddl) apply(ctx context.Context, s *Store) error {
 func (d ddl) applyIn(ctx context.Context, t *tx) error {
 	if isPending, err := d.isPending(ctx, t); err != nil || !isPending {
 		return err
+	}
+	if d.enum != nil {
+		return d.enum.extend(ctx, t)
 	}
 	_, err := t.exec(ctx, d.sql)
 	if err != nil && d.isMade(ctx, t) { // an upgrade that does not share this one's lock may have made it meanwhile

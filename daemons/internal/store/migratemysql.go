@@ -71,7 +71,7 @@ func (s *Store) changeAtRevision(ctx context.Context, expected, table string, ch
 func (s *Store) restoreEnumValues(ctx context.Context, current string) error {
 	for _, applied := range slices.Backward(revisions[:revisionIndex(current)]) {
 		for _, change := range applied.mysql {
-			if !change.extendsEnum {
+			if change.enum == nil {
 				continue
 			}
 			var lacksValues bool
@@ -80,7 +80,8 @@ func (s *Store) restoreEnumValues(ctx context.Context, current string) error {
 				return err
 			})
 			if err == nil && lacksValues {
-				s.log.LogAttrs(ctx, slog.LevelWarn, "adding the enum values that a column has lost", slog.String("statement", change.sql))
+				s.log.LogAttrs(ctx, slog.LevelWarn, "adding the enum values that a column has lost",
+					slog.String("table", change.table), slog.String("column", change.enum.name))
 				err = s.changeAtRevision(ctx, current, change.table, change.applyIn)
 			}
 			if err != nil {

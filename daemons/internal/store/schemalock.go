@@ -166,7 +166,7 @@ func (d dialect) adviseOnUnknownHolder() string {
 // logLockWait logs what a schema change waits for. A search that fails, usually for lack of a privilege, is skipped.
 func (s *Store) logLockWait(ctx context.Context, table string, conflict error) {
 	if errors.Is(conflict, errUpgradeLocked) {
-		s.log.LogAttrs(ctx, slog.LevelWarn, "schema change is waiting for another upgrade; will retry")
+		s.logUpgradeLockWait(ctx)
 		return
 	}
 	var attributes []slog.Attr

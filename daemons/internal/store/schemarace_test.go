@@ -3,9 +3,9 @@ package store_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -98,35 +98,55 @@ func TestSimultaneousUpgradesSucceedIntegration(t *testing.T) {
 	})
 }
 
-// A client that has lost power leaves its session open. The server ends that session after its idle limit.
-func TestFrozenUpgradeBlocksALaterOneOnlyBrieflyIntegration(t *testing.T) {
+// A client that has lost power leaves its session open. This one stops after a DDL statement, which ends a transaction on MySQL.
+func TestFrozenSchemaChangeBlocksAnUpgradeOnlyBrieflyIntegration(t *testing.T) {
 	forEachRoute(t, func(t *testing.T, url string) {
-		frozen, thaw := make(chan struct{}), make(chan struct{})
-		freeze := sync.OnceFunc(func() {
-			close(frozen)
-			<-thaw
-		})
-		first := connectWithFault(t, url, func(p store.Point) error {
-			if p.Stage == store.StageWrite && strings.Contains(p.SQL, "CREATE INDEX go_cyborg_") {
-				freeze()
+		newOutdatedStage(t, url)
+		errPowerLoss := errors.New("power loss")
+		frozen := connectWithFault(t, url, func(p store.Point) error {
+			if p.SQL != "DELETE FROM alembic_version" {
+				return nil
 			}
-			return nil
+			later := startUpgrade(t, url)
+			defer time.AfterFunc(3*time.Minute, later.interrupt).Stop()
+			if err := <-later.result; err != nil {
+				t.Errorf("the later upgrade failed: %v\n%s", err, &later.log)
+			}
+			return errPowerLoss
 		})
-		result := make(chan error, 1)
-		go func() { result <- first.Upgrade(t.Context(), "") }()
-		<-frozen
-
-		second := startUpgrade(t, url)
-		defer time.AfterFunc(3*time.Minute, second.interrupt).Stop()
-		err := <-second.result
-		close(thaw)
-		t.Logf("the thawed upgrade returned %v", <-result) // it retries only if it was frozen briefly
-		testutil.Must(t, err)
-		if second.log.Count("waiting for another upgrade") == 0 {
-			t.Errorf("the second upgrade does not say what it waits for:\n%s", &second.log)
+		if err := frozen.Stamp(t.Context(), ""); !errors.Is(err, errPowerLoss) {
+			t.Errorf("the frozen change returned %v, want the power loss", err)
 		}
 		wantUpgraded(t, url)
 	})
+}
+
+func TestUpgradeNamesTheSessionOfAnotherUpgradeIntegration(t *testing.T) {
+	t.Parallel()
+	url := freshDatabase(t, needs(t, "mysql"))
+	holder := beginWith(t, url, "DO GET_LOCK(LEFT(CONCAT('go_cyborg_upgrade.', DATABASE()), 64), 0)")
+	kill := fmt.Sprint("KILL ", holder.readID("SELECT CONNECTION_ID()"))
+	u := startUpgrade(t, url)
+	testutil.Eventually(t, 2*time.Minute, "the advice "+kill, func() bool {
+		holder.keepAlive()
+		return u.log.Count(kill) > 0
+	})
+	testutil.Must(t, errOf(connect(t, url).Raw().Exec(kill)))
+	testutil.Must(t, <-u.result)
+	wantUpgraded(t, url)
+}
+
+func TestUpgradeKeepsTheEnumValuesOfASiteIntegration(t *testing.T) {
+	t.Parallel()
+	s := connect(t, freshDatabase(t, needs(t, "mysql")))
+	upgrade(t, s)
+	testutil.Must(t, s.Migrate(t.Context(), "ALTER TABLE devices MODIFY type ENUM('GPU','DPU') NOT NULL"))
+	testutil.Must(t, errOf(s.Raw().Exec("INSERT INTO devices (uuid, type, vendor, model, hostname) VALUES ('p', 'DPU', 'v', 'm', 'h')")))
+	upgrade(t, s)
+	testutil.Must(t, errOf(s.Raw().Exec(insertDrive)))
+	if cards := query(t, s.Raw(), "SELECT id FROM devices WHERE type = 'DPU'"); len(cards) != 1 {
+		t.Errorf("%d cards keep their type, want 1", len(cards))
+	}
 }
 
 func TestUpgradeAddsLostEnumValuesIntegration(t *testing.T) {

@@ -61,3 +61,15 @@ func (t *tx) withMySQLUpgradeLock(ctx context.Context, fn func() error) error {
 	_, releaseErr := t.q.ExecContext(ctx, "DO RELEASE_LOCK("+mysqlUpgradeLock+")") // a proxy might send a SELECT to a replica
 	return cmp.Or(err, releaseErr)
 }
+
+// logUpgradeLockWait names the lock's holder on MySQL, where a proxy can keep the session of a vanished client open.
+func (s *Store) logUpgradeLockWait(ctx context.Context) {
+	advice := "let it finish"
+	if s.d.name == "mysql" {
+		holders, err := queryList[sql.NullString](ctx, s, "find lock holders", "SELECT IS_USED_LOCK("+mysqlUpgradeLock+")")
+		if err == nil && len(holders) == 1 && holders[0].Valid {
+			advice += "; if its machine is down, end its session on the database server with KILL " + holders[0].String
+		}
+	}
+	s.log.LogAttrs(ctx, slog.LevelWarn, "schema change is waiting for another upgrade; will retry", slog.String("advice", advice))
+}
