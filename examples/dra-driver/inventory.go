@@ -59,7 +59,7 @@ func openInventory(ctx context.Context, cfg config, log *slog.Logger) (_ *invent
 
 func (inv *inventory) close() {
 	inv.drives.Close()
-	_ = inv.binder.Close() // only releases a lock
+	_ = inv.binder.Close() // waits for changes of drivers; the state is already saved
 }
 
 func (inv *inventory) notify() {

@@ -10,6 +10,7 @@ spec:
     spec:
       serviceAccountName: cyborg-dra
       priorityClassName: system-node-critical
+      terminationGracePeriodSeconds: 90 # vfio.Binder.Close waits 30 s for a blocked kernel before it unlocks the state
       hostNetwork: true # to see which interfaces carry the host's routes
       nodeSelector:
         vfio.cyborg.example.com/enabled: "true"
