@@ -54,6 +54,8 @@ type exchangePlanner struct {
 	promised []hardware.Address // see [hardware.Promised]
 	assumed  *store.NewCard     // the declaration that a dry run has skipped
 	result   Exchange
+
+	lacksSpare bool // the search has ended without a spare
 }
 
 // planExchange reads the evidence about a holding, and plans its next step.
@@ -63,6 +65,11 @@ func planExchange(ctx context.Context, from sources, o ReplacementOrder, h holdi
 		return exchangePlan{}, err
 	}
 	x := &exchangePlanner{evidence: from.newEvidence(ctx, server, o.Host), order: o, planned: planned}
+	return x.planNextStep(ctx, h)
+}
+
+// planNextStep does not check that the server is stopped.
+func (x *exchangePlanner) planNextStep(ctx context.Context, h holding) (exchangePlan, error) {
 	x.wantsSpare = true
 	if err := x.readRequests(ctx, h); err != nil || len(x.requests) == 0 {
 		return exchangePlan{}, err
@@ -75,6 +82,7 @@ func planExchange(ctx context.Context, from sources, o ReplacementOrder, h holdi
 		return exchangePlan{}, err
 	}
 	if s == nil {
+		x.lacksSpare = true
 		return x.planWithoutSpare(ctx, obstacles)
 	}
 	allocation, err := planMove(x.record, x.server, x.tree, move{from: x.requests[0].DeviceRPUUID, to: s.plan.Provider, bound: s.bound})

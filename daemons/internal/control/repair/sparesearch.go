@@ -57,28 +57,19 @@ func (s sources) findProspect(ctx context.Context, o ReplacementOrder, h holding
 		return Prospect{Err: err}
 	}
 	x := &exchangePlanner{evidence: s.newEvidence(ctx, server, o.Host), order: o, planned: planned}
-	x.wantsSpare = true
-	if err := x.readRequests(ctx, h); err != nil {
-		return Prospect{Err: err}
-	}
-	if len(x.requests) == 0 {
-		return Prospect{Err: errNotHeld}
-	}
-	if err := x.readDevice(ctx); err != nil {
-		return Prospect{Err: err}
-	}
-	found, obstacles, err := x.findSpare(ctx)
-	if err != nil {
-		return Prospect{Err: err}
-	}
-	if found != nil {
-		planned[found.plan.Provider] += len(found.plan.Requests)
-		exchange := exchangePlan{spare: found}.describe(found.bound)
-		return Prospect{Spare: &exchange.NewAddress}
-	}
-	_, err = x.planWait(ctx, obstacles)
-	if _, isRefused := errors.AsType[*store.RestoreError](err); isRefused {
+	p, err := x.planNextStep(ctx, h)
+	_, isRefused := errors.AsType[*store.RestoreError](err)
+	switch {
+	case isRefused && x.lacksSpare:
 		return Prospect{}
+	case err != nil:
+		return Prospect{Err: err}
+	case p.wait != nil:
+		return Prospect{HasNewHardware: true}
+	case p.spare == nil:
+		return Prospect{Err: errors.New("the server no longer holds the device")}
 	}
-	return Prospect{HasNewHardware: err == nil, Err: err}
+	planned[p.spare.plan.Provider] += len(p.spare.plan.Requests)
+	exchange := p.describe(p.spare.bound)
+	return Prospect{Spare: &exchange.NewAddress}
 }
