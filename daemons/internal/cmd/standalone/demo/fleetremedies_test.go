@@ -30,7 +30,7 @@ var (
 	// advisedCommand matches a command in a remedy or on a page of the dashboard.
 	advisedCommand = regexp.MustCompile("(?m)(?:^ +|`|<code[^>]*>)((?:cyborg-|openstack )[^`<\n]*)")
 	// nextCommand matches a command that ends a line of a repair's output.
-	nextCommand = regexp.MustCompile(`(?m): (cyborg-manage .*)$`)
+	nextCommand = regexp.MustCompile(`(?m):\s+(cyborg-manage .*)$`)
 )
 
 // shell runs commands as a shell does that has read the file of a simulated fleet.
