@@ -256,7 +256,7 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 			c.addCause(Cause{Code: CauseLeaked, Units: 1})
 		case h.InUse:
 			leaked++
-		case a.checkUsable(h) != "": // the function is in Unusable, and is not the parent of an mdev
+		case a.checkUsable(h) != "": // see Unusable and UnusableHandles
 			unusable++
 			c.addCause(Cause{Code: a.checkUsable(h), Units: 1, Handle: h.ID})
 		default:

@@ -84,6 +84,11 @@ func (h *assessedHost) define(instance string, functions ...pci.Address) {
 	h.Guests = append(h.Guests, Guest{Instance: instance, Functions: functions})
 }
 
+func (h *assessedHost) defineWithMdev(instance string) {
+	h.handle("vgpu", 1).UUID = "mdev"
+	h.Guests = append(h.Guests, Guest{Instance: instance, Mdevs: []string{"MDEV", "unknown"}})
+}
+
 func (h *assessedHost) distrust(bus uint8) {
 	h.Unusable = map[pci.Address]CauseCode{{Bus: bus}: CauseAddressChanged}
 }
@@ -132,6 +137,15 @@ func TestAssessCountsUnitsAndNamesCauses(t *testing.T) {
 			h.read("vgpu", 3, 0, "a")
 		}, "3 1 0 1 operation_unknown in_use"},
 		"programming without an ARQ": {"vgpu", func(h *assessedHost) { h.handle("vgpu", 0).Step = string(arq.StepProgram) }, "3 3 0 0 operation"},
+
+		"mdev of a guest": {"vgpu", func(h *assessedHost) { h.defineWithMdev("a") }, "3 1 0 2 guest_without_arq"},
+		"mdev of a guest that has its allocation": {"vgpu", func(h *assessedHost) {
+			h.defineWithMdev("a")
+			h.read("vgpu", 3, 0, "a")
+		}, "3 0 0 2 in_use"},
+		"unusable mdev": {"vgpu", func(h *assessedHost) {
+			h.UnusableHandles = map[int64]CauseCode{h.handle("vgpu", 1).ID: "no_room"}
+		}, "3 1 0 2 no_room"},
 
 		"card at an untrusted address":        {"gpu", func(h *assessedHost) { h.distrust(1) }, "1 1 0 0 address_changed"},
 		"bound card at an untrusted address":  {"gpu", func(h *assessedHost) { h.distrust(1); h.bind("gpu", 0, "a") }, "1 0 1 0"},

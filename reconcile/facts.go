@@ -17,7 +17,9 @@ type HostFacts struct {
 	Topology pci.Topology
 	// Unusable holds the PCI functions that cannot be assigned to a guest, with the cause.
 	Unusable map[pci.Address]CauseCode
-	// Guests lists the guests that have PCI functions without an ARQ. Omit the functions for which a guest had an ARQ when it
+	// UnusableHandles is like Unusable, but for single attach handles, by ID. The mediated devices of a card share its address.
+	UnusableHandles map[int64]CauseCode `json:",omitempty"`
+	// Guests lists the guests that have devices without an ARQ. Omit the devices for which a guest had an ARQ when it
 	// was seen, or they stay withheld after an ordinary delete until the host is seen again.
 	Guests []Guest
 
@@ -50,12 +52,14 @@ type HostFacts struct {
 	OrphanedBefore time.Time
 }
 
-// Guest is a running or stopped guest that is defined on a host. No other instance gets its functions, or those that
+// Guest is a running or stopped guest that is defined on a host. No other instance gets its devices, or those that
 // conflict with them.
 type Guest struct {
 	Instance  string // UUID
 	Name      string // in the hypervisor
 	Functions []pci.Address
+	// Mdevs holds the UUIDs of the attach handles whose mediated devices the guest has.
+	Mdevs []string `json:",omitempty"`
 }
 
 // Amounts is a provider's inventory of its deployable's resource class. Total is 0 if there is none.
@@ -84,6 +88,9 @@ func (d *Device) awaitsCleanup() bool {
 
 // checkUsable returns the cause if no guest can start with the function of an attach handle, and otherwise "".
 func (f *HostFacts) checkUsable(h *Handle) CauseCode {
+	if cause := f.UnusableHandles[h.ID]; cause != "" {
+		return cause
+	}
 	if len(f.Unusable) == 0 {
 		return ""
 	}

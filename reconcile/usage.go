@@ -64,6 +64,8 @@ type function struct {
 	isPrecaution bool
 	// guest is set for a function of a guest. Such a function has a holder, no deployable, and the handle noHandle.
 	guest *Guest
+	// definitions is set for a mediated device. It holds one function for each guest that has this very device.
+	definitions []*function
 }
 
 // noHandle sorts after every handle ID, so that a definition is named as the blocker only if nothing else is.
@@ -106,7 +108,45 @@ func NewUsage(f *HostFacts) *Usage {
 	for i := range f.Guests {
 		u.addGuest(&f.Guests[i])
 	}
+	u.addGuestMdevs(f)
 	return u
+}
+
+// addGuestMdevs records that the mediated devices of the guests are in use. It runs after all handles are indexed.
+func (u *Usage) addGuestMdevs(f *HostFacts) {
+	if !slices.ContainsFunc(f.Guests, func(g Guest) bool { return len(g.Mdevs) > 0 }) {
+		return
+	}
+	mdevs := u.indexMdevs(f.Devices)
+	for i := range f.Guests {
+		guest := &f.Guests[i]
+		holder := &Holder{Instance: strings.ToLower(guest.Instance)}
+		for _, uuid := range guest.Mdevs {
+			mdev := mdevs[strings.ToLower(uuid)]
+			if mdev == nil {
+				continue
+			}
+			use := pci.Use{Address: mdev.Address, Mediated: true, Instance: holder.Instance}
+			defined := &function{Use: use, handle: noHandle, isTaken: true, holder: holder, guest: guest}
+			u.add(defined)
+			mdev.definitions = append(mdev.definitions, defined)
+		}
+	}
+}
+
+// indexMdevs returns the functions of the mediated devices by lower-case UUID.
+func (u *Usage) indexMdevs(devices []Device) map[string]*function {
+	mdevs := map[string]*function{}
+	for i := range devices {
+		for _, p := range devices[i].Deployables {
+			for _, h := range p.Handles {
+				if fn := u.functions[h.ID]; fn != nil && fn.Mediated {
+					mdevs[strings.ToLower(h.UUID)] = fn
+				}
+			}
+		}
+	}
+	return mdevs
 }
 
 // addGuest records that the functions of a guest are in use. It runs after all handles are indexed.
@@ -212,11 +252,13 @@ func (u *Usage) findFunctionBlocker(fn *function, instance string) *Blocker {
 		isOwnDefinition := other.guest != nil && instance != "" && other.Instance == instance
 		return other != fn && other.holder != nil && !isOwnDefinition && !u.yieldsTo(other, fn)
 	}
-	other, conflict := u.findConflict(fn, instance, isOtherInUse)
-	if other == nil {
-		return nil
+	if other, conflict := u.findConflict(fn, instance, isOtherInUse); other != nil {
+		return other.toBlocker(conflict)
 	}
-	return other.toBlocker(conflict)
+	if i := slices.IndexFunc(fn.definitions, isOtherInUse); i >= 0 {
+		return fn.definitions[i].toBlocker(pci.ConflictFunction)
+	}
+	return nil
 }
 
 // yieldsTo reports whether the cleanup of a physical function lets guests have fn first. That cleanup waits for every guest
