@@ -33,7 +33,7 @@ type Handle struct {
 	UUID string
 	Type HandleType
 	Info HandleInfo
-	// ConsumerCreated is true if Nova, not the agent, creates and removes the mediated device. See [MdevDriverName].
+	// ConsumerCreated is true if Nova, not the agent, creates the mediated device. See [MdevDriverName].
 	ConsumerCreated bool
 }
 

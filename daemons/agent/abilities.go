@@ -67,13 +67,6 @@ func (a *Agent) CreateMdev(ctx context.Context, parent pci.Address, kind, uuid s
 	return a.withMediator(ctx, parent, nil, func(m Mediator) error { return m.CreateMdev(ctx, parent, kind, uuid) })
 }
 
-// RemoveMdev removes a mediated device. It chooses the driver as CreateMdev does. If no driver is a [Mediator], it uses
-// Config.FallbackMediator.
-func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
-	a.requestedMdevs.Store(uuid, true)
-	return a.withMediator(ctx, parent, a.cfg.FallbackMediator, func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) })
-}
-
 func (a *Agent) withMediator(ctx context.Context, parent pci.Address, fallback Mediator, do func(Mediator) error) error {
 	card := deviceKey{pci: parent}
 	if i := a.findMediator(card); i >= 0 {

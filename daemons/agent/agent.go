@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/protection"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -48,6 +49,8 @@ type Agent struct {
 	restoredHost   string               // host name under which missingMdevs was read
 	missingMdevs   map[string]boundMdev // mediated devices that must still be recreated, by UUID
 	requestedMdevs sync.Map             // set of the UUIDs passed to CreateMdev or RemoveMdev
+	// mdevCards holds the cards of the last inspection. It is nil before the first.
+	mdevCards atomic.Pointer[[]hardware.MdevCard]
 
 	mu        sync.Mutex
 	name      string                    // name of the host's resource provider in Placement

@@ -46,16 +46,25 @@ func (c Config) chooseGuests() *guestdir.Directory {
 // the devices until the next report. So the inspection is sent again if a definition has disappeared meanwhile.
 func (a *Agent) saveInspection(ctx context.Context, in hardware.Inspection) error {
 	for range maxInspectionSaves {
-		if err := a.saveFact(ctx, cyborg.FactInspection, in); err != nil || len(in.Definitions) == 0 {
+		sent := slices.DeleteFunc(in.ListAllDefinitions(), lacksDevices)
+		if err := a.saveFact(ctx, cyborg.FactInspection, in); err != nil || len(sent) == 0 {
 			return err
 		}
-		sent := in.Definitions
-		in.Definitions, in.Unreadable = a.guests.Inspect()
-		if !hasLostDefinition(sent, in.Definitions) {
+		guests := a.guests.Read()
+		in.Definitions = guests.Definitions
+		in.Unreadable = guests.Unreadable
+		if len(in.OtherDefinitions) > 0 {
+			in.OtherDefinitions = guests.Others
+		}
+		if !hasLostDefinition(sent, in.ListAllDefinitions()) {
 			break
 		}
 	}
 	return nil
+}
+
+func lacksDevices(d hardware.Definition) bool {
+	return len(d.Addresses) == 0 && len(d.ListMdevs()) == 0
 }
 
 func hasLostDefinition(before, after []hardware.Definition) bool {

@@ -31,8 +31,9 @@ type busScan struct {
 
 // inspectionState is what one inspection leaves to the next. Only the report loop uses it.
 type inspectionState struct {
-	findings map[hardware.Finding]bool
-	links    map[hardware.Address]hardware.LinkReading // of the cards on the bus
+	findings     map[hardware.Finding]bool
+	links        map[hardware.Address]hardware.LinkReading // of the cards on the bus
+	crowdedCards []hardware.CrowdedCard
 }
 
 // takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
@@ -61,6 +62,9 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	in.OtherDefinitions = hardware.SelectOtherDefinitions(guests.Definitions, guests.Others, storedDevices)
 	in.Unreadable = guests.Unreadable
 	in.Notices = notices
+	if stored != nil { // otherwise every mediated device would seem to lack its handle
+		in.Mdevs = a.surveyMdevs(hardware.ListMdevCards(storedDevices, reported), guests)
+	}
 	a.logNewFindings(in.Findings)
 	return &in, nil
 }

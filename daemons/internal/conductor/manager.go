@@ -47,6 +47,8 @@ type Steps interface {
 	HostSteps(ctx context.Context, host string) ([]store.Step, error)
 	// AskHost records that the host is about to be called. After an error, the host must not be called.
 	AskHost(ctx context.Context, attempt string) error
+	// IsMdevOfOwnGuest reports whether the guest of a request's instance was defined with its mediated device before the bind.
+	IsMdevOfOwnGuest(ctx context.Context, q arq.Request) (bool, error)
 	// StartProgramming is like AskHost, but also marks the loaded image as unknown. It returns a
 	// *[store.DeviceBusyError] while another operation programs the device.
 	StartProgramming(ctx context.Context, started arq.Request) error

@@ -12,7 +12,7 @@ import (
 
 // prepareMdev prepares the creation of a mediated device. The operation holds the handle, so any existing device must
 // be stale and is recreated. A stale device can be left by a Python service, or by an operation that an operator
-// released.
+// released. Only a server that returns to its own definition keeps the device, which the agent would refuse to remove.
 func (m *Manager) prepareMdev(ctx context.Context, r arq.Request) (hostCall, error) {
 	args, err := operations.MdevArgs(*r.Handle)
 	if err != nil {
@@ -25,6 +25,9 @@ func (m *Manager) prepareMdev(ctx context.Context, r arq.Request) (hostCall, err
 	return func(ctx context.Context) (string, error) {
 		err := create(ctx)
 		if !errors.Is(err, cyborgrpc.ErrMdevExists) {
+			return "", err
+		}
+		if isOwn, err := m.cfg.Store.IsMdevOfOwnGuest(ctx, r); isOwn || err != nil {
 			return "", err
 		}
 		m.log.Warn("recreating a stale mediated device", "handle", r.Handle.UUID, "host", r.Hostname)

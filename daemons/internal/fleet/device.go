@@ -34,6 +34,7 @@ func (s *snapshot) buildDevice(h *store.Host, row *reconcile.Device, capacities 
 		b.Providers[i] = b.buildProvider(&capacities[i])
 		b.Units.add(b.Providers[i].Units)
 	}
+	b.addReason(b.describeLeftovers()) // those of another type lower the total, and so are the cause of no unit
 	if b.Units.Total == 0 {
 		b.addReason(Reason{Code: CodeTooSmall, Detail: "the device has no units"})
 	}
@@ -100,6 +101,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return b.describeUnusable(c, cause)
 	case reconcile.CauseCode(hardware.GroupInUse):
 		return b.describeUnusable(c, cause)
+	case hardware.CauseLeftoverMdev:
+		return b.describeLeftovers()
 	case reconcile.CauseEraseFailed:
 		b.State = StateError
 		r.Detail = "the erase failed"
@@ -154,7 +157,9 @@ func (b *deviceBuilder) isRetrying(p *reconcile.Deployable) bool {
 // describeGuest also adds the guest to those of the device.
 func (b *deviceBuilder) describeGuest(guest *reconcile.Blocker) Reason {
 	b.guests = appendDistinct(b.guests, guest.Instance)
-	r := guestReason(guest, b.host.Hardware.IsUncertainGuest(guest.Instance))
+	name, isMediated := b.nameGuestDevice(guest)
+	isUncertain := !isMediated && b.host.Hardware.IsUncertainGuest(guest.Instance) // no renumbering changes a UUID
+	r := guestReason(guest, name, isUncertain)
 	if !slices.Contains(b.findOwnSite().listServers(b.host.Devices, isAnyHandle), guest.Instance) {
 		return r
 	}

@@ -143,7 +143,8 @@ func (g diagnosis) listAffectedServers(p *Problem, devices []*Device) (servers [
 	for _, d := range devices {
 		add(d.findWait().instance, "")
 		for _, guest := range g.stored.Hardware.Guests {
-			if slices.ContainsFunc(guest.Functions, d.hasFunction) {
+			hasMdev := len(guest.Mdevs) > 0 && slices.Contains(d.guests, guest.Instance)
+			if hasMdev || slices.ContainsFunc(guest.Functions, d.hasFunction) {
 				add(guest.Instance, "")
 			}
 		}
@@ -189,6 +190,8 @@ func (g diagnosis) isExpected(p *Problem, devices []*Device) bool {
 		return true
 	case p.Code == CodeGuest:
 		return !slices.ContainsFunc(devices, func(d *Device) bool { return slices.ContainsFunc(d.guests, g.needsRestore) })
+	case p.Code == CodeLeftoverMdev:
+		return g.areLeftoversInUse(p.Address)
 	case p.Code == CodeEraseWaiting:
 		return slices.ContainsFunc(devices, g.isUsedByGuest)
 	case p.Code == Code(reconcile.CauseAddressChanged):

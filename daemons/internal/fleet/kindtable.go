@@ -356,10 +356,16 @@ var kinds = []Kind{
 	},
 	{
 		Code: "guest_without_arq", Severity: SeverityWarning, IsOftenBrief: true, isDeviceReason: true,
-		Meaning:   "a libvirt guest has the function, or a related one, without an ARQ. It is `info` unless the guest has lost its ARQs",
+		Meaning:   "a libvirt guest has the function, a related one or a mediated device without an ARQ. It is `info` unless the guest has lost its ARQs",
 		Remedy:    "none for Nova's own guest; otherwise follow the advice of `audit --ask-hosts`, or undefine the guest",
 		Explains:  []Code{"erase_waiting"},
 		Procedure: "operate/inventory.md#a-guest-has-a-device-without-an-arq",
+	},
+	{
+		Code: "leftover_mdev", Severity: SeverityWarning, isDeviceReason: true,
+		Meaning:   "mediated devices without an attach handle take room on a card, which is unschedulable to that extent. It is `info` if guests have all of them",
+		Remedy:    "remove them with `mdevctl` on the host",
+		Procedure: "devices/drivers.md#leftover-mediated-devices",
 	},
 
 	// The problems of guests.

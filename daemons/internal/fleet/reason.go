@@ -77,10 +77,10 @@ const (
 	CodeTooSmall Code = "too_small"
 )
 
-// guestReason describes a function that a guest has without an ARQ.
-func guestReason(b *reconcile.Blocker, isUncertain bool) Reason {
+// guestReason describes a device that a guest has without an ARQ.
+func guestReason(b *reconcile.Blocker, device string, isUncertain bool) Reason {
 	guest := cmp.Or(b.Guest.Name, b.Instance)
-	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", shellword.Quote(guest), b.Instance, b.Address)
+	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", shellword.Quote(guest), b.Instance, device)
 	if b.Conflict != pci.ConflictFunction {
 		detail += " (" + string(b.Conflict) + ")"
 	}

@@ -105,6 +105,16 @@ type Contents struct {
 	Problem     error                 // the first reason why guests may be missing
 }
 
+// FindMdev returns a definition that has the mediated device.
+func (c Contents) FindMdev(uuid string) (_ hardware.Definition, isDefined bool) {
+	for _, d := range slices.Concat(c.Definitions, c.Others) {
+		if slices.Contains(d.ListMdevs(), strings.ToLower(uuid)) {
+			return d, true
+		}
+	}
+	return hardware.Definition{}, false
+}
+
 // Read reads all definitions.
 func (g *Directory) Read() (c Contents) {
 	if g.path == "" {

@@ -25,11 +25,13 @@ type Definition struct {
 	Attachments *Attachments `json:"attachments,omitempty"`
 }
 
-// Guest is a defined guest, with the functions for which it had no ARQ when its definition was read.
+// Guest is a defined guest, with the devices for which it had no ARQ when its definition was read.
 type Guest struct {
 	Instance  string    `json:"instance_uuid"`
 	Name      string    `json:"name"`
 	Functions []Address `json:"functions"`
+	// Mdevs holds the lower-case UUIDs of attach handles. Nova's own mediated devices are left out.
+	Mdevs []string `json:"mdevs,omitempty"`
 	// IsUncertain is that of the [Definition].
 	IsUncertain bool `json:"uncertain,omitempty"`
 }
@@ -62,7 +64,7 @@ const AllDefinitions = "/"
 func (in Inspection) ListUnreadGuests(former []Guest) (guests []Guest) {
 	for _, g := range former {
 		isOwnFile := func(name string) bool { return name == AllDefinitions || name == g.Name || name == g.Instance }
-		wasRead := slices.ContainsFunc(in.Definitions, func(d Definition) bool { return d.Instance == g.Instance })
+		wasRead := slices.ContainsFunc(in.ListAllDefinitions(), func(d Definition) bool { return d.Instance == g.Instance })
 		if !wasRead && slices.ContainsFunc(in.Unreadable, isOwnFile) {
 			guests = append(guests, g)
 		}
@@ -77,7 +79,7 @@ func (s Status) IsUncertainGuest(instance string) bool {
 
 // RestrictsBinds reports whether the status can make a function unbindable.
 func (s Status) RestrictsBinds() bool {
-	return s.Unusable() != nil || len(s.Guests) > 0 || s.Damage != ""
+	return s.Unusable() != nil || len(s.Guests) > 0 || len(s.CrowdedCards) > 0 || s.Damage != ""
 }
 
 // ListGuestsOf returns the instances whose definitions name a function of a device without an ARQ.
@@ -94,7 +96,7 @@ func (s Status) ListGuestsOf(d *reconcile.Device) (instances []string) {
 // ListGuests returns the guests in the form of [reconcile.HostFacts].
 func (s Status) ListGuests() (guests []reconcile.Guest) {
 	for _, g := range s.Guests {
-		guest := reconcile.Guest{Instance: g.Instance, Name: g.Name}
+		guest := reconcile.Guest{Instance: g.Instance, Name: g.Name, Mdevs: g.Mdevs}
 		for _, function := range g.Functions {
 			guest.Functions = append(guest.Functions, pci.Address(function))
 		}

@@ -24,6 +24,7 @@ type Inspection struct {
 	Unreadable []string `json:"unreadable_definitions,omitempty"`
 	// Notices lists the protections that are off.
 	Notices []protection.Notice `json:"notices,omitempty"`
+	Mdevs   MdevSurvey          `json:"mdevs,omitzero"`
 }
 
 // Function is a PCI function of a host.

@@ -52,7 +52,7 @@ func (in Inspection) ListAllDefinitions() []Definition {
 	return slices.Concat(in.Definitions, in.OtherDefinitions)
 }
 
-// WithoutAttachments returns the inspection as a conductor reads it that finds no omissions.
+// WithoutAttachments returns the inspection without the fields that matter only in comparison with the ARQs.
 func (in Inspection) WithoutAttachments() Inspection {
 	in.OtherDefinitions = nil
 	in.Definitions = slices.Clone(in.Definitions)

@@ -39,6 +39,9 @@ type Status struct {
 	Omissions []Omission `json:"omissions,omitempty"`
 	// SurplusMdevs holds the result of [Inspection.FindSurplusMdevs].
 	SurplusMdevs []SurplusMdev `json:"surplus_mdevs,omitempty"`
+	// RemovesGenericMdevs and CrowdedCards are those of the last [MdevSurvey].
+	RemovesGenericMdevs bool          `json:"removes_generic_mdevs,omitempty"`
+	CrowdedCards        []CrowdedCard `json:"crowded_cards,omitempty"`
 	// Mismatches holds the result of the last [Census].
 	Mismatches []Mismatch `json:"mismatches,omitempty"`
 	// Damage is set from a failed reading of the stored status until the next inspection.
@@ -59,9 +62,12 @@ type Loss struct {
 	IsDisabled bool `json:"disabled,omitempty"`
 }
 
-// IsEmpty reports whether nothing is wrong or acknowledged.
+// IsEmpty reports whether there is nothing to store.
 func (s Status) IsEmpty() bool {
-	if s.Damage != "" || len(s.Omissions) > 0 || len(s.SurplusMdevs) > 0 || len(s.AcknowledgedLinks) > 0 {
+	if s.Damage != "" || len(s.Omissions) > 0 || len(s.AcknowledgedLinks) > 0 {
+		return false
+	}
+	if s.RemovesGenericMdevs || len(s.SurplusMdevs) > 0 || len(s.CrowdedCards) > 0 {
 		return false
 	}
 	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches)+len(s.Notices) == 0
@@ -128,6 +134,8 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 	next.Findings = append(next.Findings, r.listLinkFindings(in, bus, next)...)
 	next.Children = next.listChildren()
 	next.Notices = in.Notices
+	next.RemovesGenericMdevs = in.Mdevs.RemovesGeneric
+	next.CrowdedCards = in.Mdevs.CrowdedCards
 	return next
 }
 

@@ -62,6 +62,7 @@ const (
 	DataIsExpendable        Condition = "the data on the device may be destroyed"
 	DifferenceIsUnexplained Condition = "no server is being built and no reservation is intended"
 	ReservationIsLeftOver   Condition = "no reservation is intended, the audit names no server, and the host has reported since any restore"
+	MdevIsUnused            Condition = "no guest or other service uses these mediated devices"
 	OperationHasEnded       Condition = "the operation has ended on the host"
 )
 

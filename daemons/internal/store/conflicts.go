@@ -116,6 +116,7 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 
 // dropOverruledDefinitions removes from a host's guests what the evidence for a restoration outranks: uncertain definitions,
 // and the addresses of confirmed drives. Drives can change their slots without a boot, which leaves the definitions certain.
+// It also removes the mediated devices, because the planner has weighed the definitions that name them.
 func (r Restoration) dropOverruledDefinitions(h *Host) {
 	h.Guests = slices.DeleteFunc(h.Guests, func(g reconcile.Guest) bool { return h.Hardware.IsUncertainGuest(g.Instance) })
 	var confirmed []hardware.Address
@@ -127,6 +128,7 @@ func (r Restoration) dropOverruledDefinitions(h *Host) {
 	isConfirmed := func(a pci.Address) bool { return slices.Contains(confirmed, hardware.Address(a)) }
 	for i := range h.Guests {
 		h.Guests[i].Functions = slices.DeleteFunc(h.Guests[i].Functions, isConfirmed)
+		h.Guests[i].Mdevs = nil
 	}
 }
 

@@ -64,7 +64,7 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 	if !hasRegister { // the digest then changes when the table is created, which prompts the first census
 		in.Census = ""
 	}
-	text, err := json.Marshal(in.WithoutAttachments()) // conductors of all releases then agree on the digest of a healthy host
+	text, err := json.Marshal(in.WithoutAttachments()) // conductors of all releases then agree on the digests of most healthy hosts
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,8 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 			return err
 		})
 	}
-	if err != nil || isUnchanged {
+	isApplied := isUnchanged && !guests.changesRemovals
+	if err != nil || isApplied {
 		return err
 	}
 	return s.applyInspection(ctx, host, in, guests, digest)
@@ -113,7 +114,7 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 		if err := t.recordLosses(ctx, host, former.Lost, next.Lost); err != nil {
 			return err
 		}
-		if next.Guests, err = t.findGuests(ctx, in, guests.held, former.Guests); err != nil {
+		if next.Guests, err = t.findGuests(ctx, in, guests, former.Guests); err != nil {
 			return err
 		}
 		next.Omissions = guests.omissions
@@ -126,6 +127,9 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 				return err
 			}
 		}
+		if err := t.applyRemovalPlan(ctx, in.Mdevs.PlanRemovals(inventory.Devices, next.Guests)); err != nil {
+			return err
+		}
 		return t.saveHardware(ctx, host, next, ", digest = ?, inspected_at = "+s.d.clock(0), digest)
 	})
 	if err == nil {
@@ -136,10 +140,10 @@ func (s *Store) applyInspection(ctx context.Context, host string, in hardware.In
 
 // findGuests returns the guests without an ARQ. One of which the database knows nothing keeps every function that its
 // translated definition can mean.
-func (t *tx) findGuests(ctx context.Context, in hardware.Inspection, held map[string][]hardware.Address, former []hardware.Guest) ([]hardware.Guest, error) {
+func (t *tx) findGuests(ctx context.Context, in hardware.Inspection, facts guestFacts, former []hardware.Guest) ([]hardware.Guest, error) {
 	in.Definitions = slices.Clone(in.Definitions)
 	for i, d := range in.Definitions {
-		if len(held[d.Instance]) > 0 || !d.RestsOnDate(former) {
+		if len(facts.held[d.Instance]) > 0 || !d.RestsOnDate(former) {
 			continue
 		}
 		wasBound, err := t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_assignments WHERE instance_uuid = ? LIMIT 1", d.Instance)
@@ -150,7 +154,8 @@ func (t *tx) findGuests(ctx context.Context, in hardware.Inspection, held map[st
 			in.Definitions[i] = d.MergeReadings()
 		}
 	}
-	return append(in.FindGuests(held), in.ListUnreadGuests(former)...), nil
+	guests := hardware.AddMdevGuests(in.FindGuests(facts.held), facts.mdevGuests)
+	return append(guests, in.ListUnreadGuests(former)...), nil
 }
 
 // digestInspection covers the guests' facts too, because the same definitions mean something else once an ARQ is gone.
@@ -165,6 +170,9 @@ func digestInspection(text []byte, guests guestFacts) string {
 	}
 	for _, surplus := range guests.surplus {
 		fmt.Fprintln(hash, surplus)
+	}
+	for _, guest := range guests.mdevGuests {
+		fmt.Fprintln(hash, guest.Instance, guest.Name, guest.Mdevs)
 	}
 	digits := hex.EncodeToString(hash.Sum(nil))
 	return inspectionMarker + digits[len(inspectionMarker):] // the column has no room for more
@@ -296,8 +304,10 @@ func (t *tx) readHardware(ctx context.Context, f *Fleet, q FleetQuery) error {
 			h.Hardware.Findings = slices.DeleteFunc(h.Hardware.Findings, func(f hardware.Finding) bool { return !keepsHarmless || !f.IsHarmless() })
 			h.Hardware.Errors = nil
 			h.Hardware.Guests = nil
+			h.Hardware.CrowdedCards = nil
 		}
 		h.Unusable = h.Hardware.Unusable()
+		h.UnusableHandles = h.Hardware.FindHandlesWithoutRoom(h.Devices)
 		switch {
 		case h.Hardware.Damage == "":
 		case restrictsBinds:

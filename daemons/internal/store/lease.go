@@ -60,6 +60,8 @@ type newLease struct {
 	kind    arq.Step
 	asked   bool  // the host may be called from now on
 	request int64 // id of the ARQ, or 0
+	// age backdates the last renewal. A lease that is created as expired is taken over by the next sweep.
+	age time.Duration
 }
 
 // insertLease creates a lease. The caller has locked the handle's row.
@@ -70,7 +72,7 @@ func (t *tx) insertLease(ctx context.Context, l newLease) error {
 		inUse = 1
 	}
 	_, err := t.exec(ctx, "INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)"+
-		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+now+")", l.handle.UUID, l.attempt, leasePrefix+string(l.kind), inUse, l.handle.ID, l.request)
+		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+t.s.d.clock(l.age)+")", l.handle.UUID, l.attempt, leasePrefix+string(l.kind), inUse, l.handle.ID, l.request)
 	return err
 }
 

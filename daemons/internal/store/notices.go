@@ -18,6 +18,7 @@ func outlastsQuietPeriods(status hardware.Status) bool {
 	rest.Notices = nil
 	rest.Omissions = nil
 	rest.SurplusMdevs = nil
+	rest.RemovesGenericMdevs = false
 	rest.AcknowledgedLinks = nil
 	rest.Findings = slices.DeleteFunc(slices.Clone(status.Findings), hardware.Finding.IsHarmless)
 	return !status.IsEmpty() && rest.IsEmpty()
@@ -27,15 +28,24 @@ func outlastsQuietPeriods(status hardware.Status) bool {
 // report, at reportedAt, came long after that, or if there is none.
 func (s *Store) ReadNotices(ctx context.Context, host string, reportedAt time.Time) (notices []protection.Notice, isInspected bool, err error) {
 	err = s.readWithoutTx(ctx, "ReadNotices", func(t *tx) error {
-		if present, err := t.hasVersion(ctx, hardwareVersion); !present {
-			return err
-		}
-		var inspectedAt *time.Time
-		var status *string
-		return t.scanRows(ctx, []any{&inspectedAt, &status}, func() {
-			isInspected = reportedAt.Sub(utc(inspectedAt)) <= noticeLifetime
-			notices = decodeStatus(status).Notices
-		}, "SELECT inspected_at, status FROM go_cyborg_hardware WHERE hostname = ?", host)
+		status, inspectedAt, err := t.readInspectedStatus(ctx, host)
+		notices = status.Notices
+		isInspected = !inspectedAt.IsZero() && reportedAt.Sub(inspectedAt) <= noticeLifetime
+		return err
 	})
 	return notices, isInspected, err
+}
+
+// readInspectedStatus returns zero values for a host without an inspection.
+func (t *tx) readInspectedStatus(ctx context.Context, host string) (status hardware.Status, inspectedAt time.Time, err error) {
+	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
+		return status, inspectedAt, err
+	}
+	var at *time.Time
+	var text *string
+	err = t.scanRows(ctx, []any{&at, &text}, func() {
+		status = decodeStatus(text)
+		inspectedAt = utc(at)
+	}, "SELECT inspected_at, status FROM go_cyborg_hardware WHERE hostname = ?", host)
+	return status, inspectedAt, err
 }

@@ -11,14 +11,17 @@ import (
 // guestFacts is the result of comparing an inspection's definitions with the ARQs of its host.
 type guestFacts struct {
 	// held has the PCI functions that ARQs hold, by lower-case instance UUID. It is empty if no definition has any.
-	held      map[string][]hardware.Address
-	omissions []hardware.Omission
-	surplus   []hardware.SurplusMdev
+	held       map[string][]hardware.Address
+	omissions  []hardware.Omission
+	surplus    []hardware.SurplusMdev
+	mdevGuests []hardware.Guest
+	// changesRemovals means that the inspection must be applied even if it equals the last one.
+	changesRemovals bool
 }
 
-// readGuestFacts reads nothing if there are no definitions.
+// readGuestFacts reads nothing if there are no definitions and no idle mediated devices.
 func (t *tx) readGuestFacts(ctx context.Context, host string, in hardware.Inspection) (facts guestFacts, err error) {
-	if len(in.ListAllDefinitions()) == 0 {
+	if len(in.ListAllDefinitions()) == 0 && len(in.Mdevs.Idle) == 0 {
 		return facts, nil
 	}
 	f := t.newFleet()
@@ -42,5 +45,7 @@ func (t *tx) readGuestFacts(ctx context.Context, host string, in hardware.Inspec
 	}
 	facts.omissions = in.FindOmissions(bindings, h.Devices)
 	facts.surplus = in.FindSurplusMdevs(bindings, h.Devices)
+	facts.mdevGuests = in.FindMdevGuests(h.listMdevHolders())
+	facts.changesRemovals = !in.Mdevs.PlanRemovals(h.Devices, facts.mdevGuests).IsEmpty()
 	return facts, nil
 }

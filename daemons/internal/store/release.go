@@ -226,12 +226,12 @@ func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave)
 	switch {
 	case how != arq.SettleFree:
 		return how, t.markPendingCleanup(ctx, q.Device.ID)
-	case leave == arq.LeaveDelete && q.Handle.HasAgentMdev() && q.Hostname != "":
-		has, err := t.isLeased(ctx, q.Handle)
+	case leave == arq.LeaveDelete && q.Handle.Type == arq.HandleMDEV && q.Hostname != "":
+		needsRemoval, err := t.needsMdevRemoval(ctx, q)
 		if err != nil {
 			return "", err
 		}
-		if !has {
+		if needsRemoval {
 			return arq.SettleRemove, t.insertLease(ctx, newLease{
 				handle: *q.Handle, attempt: Attempt(*q), kind: arq.StepRemove, asked: true, request: q.ID,
 			})

@@ -33,7 +33,7 @@ func isSteadyCause(c *reconcile.Capacity, code reconcile.CauseCode) bool {
 		return true
 	case reconcile.CauseNoVFIODriver, reconcile.CauseNoVGPUType, reconcile.CauseBridge, reconcile.CauseNoIOMMU:
 		return true
-	case reconcile.CauseCode(hardware.GroupInUse):
+	case reconcile.CauseCode(hardware.GroupInUse), hardware.CauseLeftoverMdev:
 		return true
 	case reconcile.CauseWithdrawn: // otherwise its publication is pending
 		return c.Blocked

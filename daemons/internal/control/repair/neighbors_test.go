@@ -13,6 +13,7 @@ import (
 // In these tests, a server has lost the ARQ of its vGPU, and the database has lost a newer server on the same card.
 
 // loseARQOnFullCard returns a stopped server without an ARQ or an allocation, and the servers that hold the card's other vGPUs.
+// Another server can take its vGPU only until the host's next report shows its definition.
 func loseARQOnFullCard(b scene.Bay) (s *testcloud.Server, others []*testcloud.Server) {
 	card := b.Host.Provider(testcloud.MdevParent)
 	s = b.BootStopped(card)
@@ -22,8 +23,16 @@ func loseARQOnFullCard(b scene.Bay) (s *testcloud.Server, others []*testcloud.Se
 	}
 	b.Must(s.DeleteARQs())
 	b.Must(s.Allocate())
-	b.Pass(3 * time.Minute)
 	return s, others
+}
+
+// takeRecordedVGPU returns a stopped server that has taken the vGPU of loseARQOnFullCard before that report.
+func takeRecordedVGPU(b scene.Bay) *testcloud.Server {
+	s := b.Boot(b.Host.Provider(testcloud.MdevParent))
+	s.DefineGuest(b.Host)
+	b.Pass(2 * time.Minute)
+	b.SetStatus(s, "SHUTOFF", "")
+	return s
 }
 
 func wantDifferentVGPUs(b scene.Bay, first, second *testcloud.Server) {
@@ -37,7 +46,7 @@ func TestSubstituteVGPUIsInNoOtherDefinition(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		s, others := loseARQOnFullCard(b)
-		b.BootStopped(card) // takes the recorded vGPU
+		takeRecordedVGPU(b)
 		others[0].Delete()
 		b.Pass(3 * time.Minute)
 		restore := backUpWithPlacement(b)
@@ -57,7 +66,7 @@ func TestStoppedServerLeavesItsRecordedVGPUToANewerServer(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		restore := b.Backup()
-		newer := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
+		newer := takeRecordedVGPU(b)
 		recorded := newer.ARQs()[0].Handle.UUID
 		restore()
 		others[0].Delete()
@@ -149,7 +158,7 @@ func TestServersWithRecordsDoNotWaitForEachOther(t *testing.T) {
 func TestSubstituteVGPUIsInNoRecordOfAnAllocatedServer(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
-		b.BootStopped(b.Host.Provider(testcloud.MdevParent)) // takes the recorded vGPU
+		takeRecordedVGPU(b)
 		slices.SortFunc(others, func(p, q *testcloud.Server) int { return cmp.Compare(p.ARQs()[0].Handle.ID, q.ARQs()[0].Handle.ID) })
 		neighbor := others[0] // has the store's first choice
 		want := neighbor.ARQs()[0].Handle.UUID
@@ -170,7 +179,7 @@ func TestSubstituteVGPUIsInNoRecordOfAnAllocatedServer(t *testing.T) {
 func TestDefinitionOfADeletedNeighborDoesNotBlockARestore(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		s, _ := loseARQOnFullCard(b)
-		neighbor := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
+		neighbor := takeRecordedVGPU(b)
 		mdev := neighbor.ARQs()[0].Handle.UUID
 		neighbor.Delete()
 		neighbor.DefineGuestWith(b.Host, mdev)
@@ -184,7 +193,7 @@ func TestDefinitionOfADeletedNeighborDoesNotBlockARestore(t *testing.T) {
 
 // addNeighborInError returns a powered-on server in ERROR that has lost its ARQ and its allocation.
 func addNeighborInError(b scene.Bay) *testcloud.Server {
-	neighbor := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
+	neighbor := takeRecordedVGPU(b)
 	setRunning(b, neighbor)
 	b.SetStatus(neighbor, "ERROR", "")
 	b.Must(neighbor.DeleteARQs())

@@ -83,8 +83,10 @@ func (e *evidence) isRecordQuestioned(host *store.Host) bool {
 			return true
 		}
 	}
-	isServer := func(g reconcile.Guest) bool { return strings.EqualFold(g.Instance, e.server.ID) }
-	isDefinedOtherwise := len(e.current) > 0 && slices.ContainsFunc(host.Guests, isServer)
+	hasOtherFunctions := func(g reconcile.Guest) bool {
+		return strings.EqualFold(g.Instance, e.server.ID) && len(g.Functions) > 0
+	}
+	isDefinedOtherwise := len(e.current) > 0 && slices.ContainsFunc(host.Guests, hasOtherFunctions)
 	return len(e.named) > 0 || isDefinedOtherwise
 }
 

@@ -15,7 +15,7 @@ func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		restore := backUpWithPlacement(b)
-		newer := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
+		newer := takeRecordedVGPU(b)
 		mdev := newer.ARQs()[0].Handle.UUID
 		restore()
 		others[0].Delete()
@@ -37,7 +37,7 @@ func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 func TestVGPUOfARunningServerIsKnownFromItsRecordAlone(t *testing.T) {
 	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
-		neighbor := b.BootStopped(b.Host.Provider(testcloud.MdevParent)) // takes the recorded vGPU
+		neighbor := takeRecordedVGPU(b)
 		want := neighbor.ARQs()[0].Handle.UUID
 		setRunning(b, neighbor)
 		b.Must(neighbor.DeleteARQs())

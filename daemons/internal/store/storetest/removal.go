@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -74,7 +75,7 @@ func removalKeepsHandle(t *testing.T, target Target) {
 	}
 }
 
-// genericMdevHasNoOperation checks that a handle of mdev_driver is bound and freed at once.
+// genericMdevHasNoOperation checks that a handle of mdev_driver is bound and freed at once on a host without inspections.
 func genericMdevHasNoOperation(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	d := f.device(1, 1)
@@ -89,5 +90,45 @@ func genericMdevHasNoOperation(t *testing.T, target Target) {
 		if f.ok(err); out.Before.Handle.HasAgentMdev() || handleOf(f.inventory(), q.Handle.ID).Held() {
 			t.Errorf("%s waits for the host: %+v", how, out)
 		}
+	}
+}
+
+func genericMdevRemovalFollowsInspections(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.device(1, 1)
+	d.Deployables[0].DriverName = new(arq.MdevDriverName)
+	d.Deployables[0].Handles[0].Type = arq.HandleMDEV
+	p := f.insert(d)[0].Deployables[0]
+	inspect := func(survey hardware.MdevSurvey) {
+		f.ok(f.SaveInspection(f.ctx, f.host, hardware.Inspection{Functions: []hardware.Function{{IDs: "8086:2020"}}, Mdevs: survey}))
+	}
+	bindAndDelete := func() {
+		q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], p))
+		f.ok(err)
+		f.release(q, arq.LeaveDelete)
+	}
+	wantHeld := func(situation string, want bool) {
+		if h := handleOf(f.inventory(), p.Handles[0].ID); h.Held() != want {
+			t.Fatalf("%s: the handle is %+v, want it held: %t", situation, h, want)
+		}
+	}
+
+	inspect(hardware.MdevSurvey{RemovesGeneric: true})
+	bindAndDelete()
+	wantHeld("after a deletion", true)
+	inspect(hardware.MdevSurvey{})
+	wantHeld("after a rollback of the agent", false)
+	bindAndDelete()
+	wantHeld("after a deletion under the older agent", false)
+
+	for range 2 { // an equal inspection must begin another removal
+		inspect(hardware.MdevSurvey{RemovesGeneric: true, Idle: []string{p.Handles[0].UUID}})
+		leases, err := f.HostSteps(f.ctx, f.host)
+		f.ok(err)
+		if len(leases) != 1 || leases[0].Running {
+			t.Fatalf("an idle device has the leases %+v, want one that has expired", leases)
+		}
+		f.ok(f.EndStep(f.ctx, leases[0].Attempt, ""))
+		wantHeld("after the removal", false)
 	}
 }

@@ -61,6 +61,7 @@ var cases = []testCase{
 	{"bind refusals", bindRefusals},
 	{"bind with a host operation", bindSteps},
 	{"generic mdev has no host operation", genericMdevHasNoOperation},
+	{"generic mdev is removed while its agent is able", genericMdevRemovalFollowsInspections},
 	{"programming", programming},
 	{"a superseded bind cannot finish", supersededBind},
 	{"nvme life", nvmeLife},

@@ -24,7 +24,7 @@ type scenario struct {
 
 func listScenarios() []scenario {
 	return slices.Concat(hardwareScenarios, repairScenarios, identityScenarios, cleanupScenarios, hostScenarios, reportScenarios,
-		attachmentScenarios, buildScenarios, capScenarios, refusedRestoreScenarios)
+		attachmentScenarios, mdevScenarios, buildScenarios, capScenarios, refusedRestoreScenarios)
 }
 
 func TestPrintedRemedyEndsEachProblem(t *testing.T) {

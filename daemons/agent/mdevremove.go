@@ -1,0 +1,126 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/mdev"
+)
+
+const mdevTypesDir = "mdev_supported_types"
+
+// refusalReportDelay lets Nova delete a server's allocation, which follows its ARQs. Before that, a report would take the unit
+// as covered by the allocation, and lift its reservation.
+const refusalReportDelay = 10 * time.Second
+
+// mdevTree is an optional interface of a [PCITree] that shows mediated devices.
+type mdevTree interface {
+	mdev.Tree
+	Writable(a pci.Address, name string) error
+}
+
+// RemoveMdev removes a mediated device. It chooses the driver as CreateMdev does. If no driver is a [Mediator], it uses
+// Config.FallbackMediator.
+//
+// It refuses a device that a guest's definition names, because the kernel would block until that guest has ended. It succeeds
+// without removing a device that Nova has made persistent, because Nova would not create that one again.
+func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
+	a.requestedMdevs.Store(uuid, true)
+	card, isKnown := a.findMdevCard(parent)
+	if err := a.checkRemoval(card, kind, uuid); err != nil {
+		time.AfterFunc(refusalReportDelay, a.requestResync) // the inspection tells the conductor why the device stays
+		return err
+	}
+	mayBeGeneric := card.IsGeneric || !isKnown
+	if mayBeGeneric && a.isPersistentMdev(card.Address, uuid) {
+		return nil
+	}
+	remove := func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) }
+	if card.IsGeneric { // another driver's Mediator need not know the card
+		return a.cardLocks.run(ctx, deviceKey{pci: parent}, mdevLimit, func() error { return remove(a.cfg.FallbackMediator) })
+	}
+	return a.withMediator(ctx, parent, a.cfg.FallbackMediator, remove)
+}
+
+// findMdevCard returns a card of the last inspection. Of any other card, only the address is set.
+func (a *Agent) findMdevCard(parent pci.Address) (_ hardware.MdevCard, isKnown bool) {
+	address := hardware.Address(parent)
+	if cards := a.mdevCards.Load(); cards != nil {
+		if i := slices.IndexFunc(*cards, func(c hardware.MdevCard) bool { return c.Address == address }); i >= 0 {
+			return (*cards)[i], true
+		}
+	}
+	return hardware.MdevCard{Address: address}, false
+}
+
+// checkRemoval returns the reason why a mediated device must stay. It never matches [fs.ErrNotExist], which means success.
+func (a *Agent) checkRemoval(card hardware.MdevCard, kind, uuid string) error {
+	guests := a.guests.Read()
+	if guest, isDefined := guests.FindMdev(uuid); isDefined && !a.isMdevAbsent(card, kind, uuid) {
+		return fmt.Errorf("mediated device %s of %s is in the libvirt definition of instance %s; it can be removed once that guest is undefined",
+			uuid, card.Address, guest.Instance)
+	}
+	if !card.IsGeneric {
+		return nil
+	}
+	if obstacle := a.checkCanRemove(card, guests); obstacle != nil {
+		return fmt.Errorf("mediated device %s of %s stays for the next server: %s", uuid, card.Address, obstacle.Error())
+	}
+	return nil
+}
+
+func (a *Agent) isMdevAbsent(card hardware.MdevCard, kind, uuid string) bool {
+	tree, ok := a.pciTree().(mdevTree)
+	if !ok {
+		return false
+	}
+	_, err := tree.Entries(pci.Address(card.Address), path.Join(mdevTypesDir, kind, "devices", strings.ToLower(uuid)))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// checkCanRemove returns an error unless the agent can tell which mediated devices of a card are unused, and can remove them.
+func (a *Agent) checkCanRemove(card hardware.MdevCard, guests guestdir.Contents) error {
+	if guests.Problem != nil {
+		return guests.Problem
+	}
+	tree, hasTree := a.pciTree().(mdevTree)
+	if !hasTree || a.cfg.FallbackMediator == nil {
+		return ErrUnable
+	}
+	for kind := range card.Units { // a device's file "remove" has the permissions of this one
+		err := tree.Writable(pci.Address(card.Address), path.Join(mdevTypesDir, kind, "create"))
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+			return fmt.Errorf("%w; run the agent with CAP_DAC_OVERRIDE and /sys writable, as the systemd unit does", err)
+		}
+	}
+	// Nova cannot create a device without mdevctl, so a real host has the directory, and only a container hides it.
+	if card.IsGeneric && a.cfg.findSysfs() == defaultSysfs {
+		if _, err := os.Stat(a.locateMdevctlDir()); err != nil {
+			return fmt.Errorf("find persistent devices: %w; install mdevctl, or mount its directory", err)
+		}
+	}
+	return nil
+}
+
+func (a *Agent) locateMdevctlDir() string { return filepath.Join(a.sysfsRoot(), "../etc/mdevctl.d") }
+
+// isPersistentMdev reports whether mdevctl has a definition of a mediated device, or may have one.
+func (a *Agent) isPersistentMdev(parent hardware.Address, uuid string) bool {
+	if a.cfg.findSysfs() == "" { // a custom tree may describe another machine
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(a.locateMdevctlDir(), parent.String(), strings.ToLower(uuid)))
+	return !errors.Is(err, fs.ErrNotExist)
+}
