@@ -1,6 +1,7 @@
 package ovo
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math"
@@ -47,6 +48,11 @@ func displayValue(value any) any {
 	switch value.(type) {
 	case Object: // its fields may be sensitive, or lead back to this cell
 		return fmt.Sprintf("<%T>", value)
+	case *Dict, *Set:
+		if _, err := json.Marshal(value); err != nil { // it holds an object, NaN or an infinity
+			return fmt.Sprint(value)
+		}
+		return value
 	case fmt.Stringer, slog.LogValuer:
 		return value
 	}

@@ -31,6 +31,13 @@ func TestCellPrintsItsValueOrState(t *testing.T) {
 	t.Parallel()
 	cyclic := &account{Login: ovo.Of("password=hunter2")}
 	cyclic.Parent.Set(cyclic)
+	dictOf := func(value any) ovo.Field[any] {
+		dict := new(ovo.Dict)
+		if err := dict.Set("a", value); err != nil {
+			t.Fatal(err)
+		}
+		return ovo.Of[any](dict)
+	}
 	for _, tt := range []struct {
 		cell            any
 		printed, logged string
@@ -51,6 +58,9 @@ func TestCellPrintsItsValueOrState(t *testing.T) {
 		{cyclic.Parent, "<*ovo_test.account>", `"<*ovo_test.account>"`},
 		{ovo.Of([]*account{cyclic}), "[<*ovo_test.account>]", `["<*ovo_test.account>"]`},
 		{ovo.Of(map[string]any{"a": cyclic, "b": nil}), "map[a:<*ovo_test.account> b:<nil>]", `{"a":"<*ovo_test.account>","b":null}`},
+		{dictOf(true), "{'a': True}", `{"a":true}`},
+		{dictOf(math.Inf(1)), "{'a': inf}", `"{'a': inf}"`},
+		{dictOf(cyclic), "{'a': <*ovo_test.account object>}", `"{'a': <*ovo_test.account object>}"`},
 	} {
 		if got := fmt.Sprint(tt.cell); got != tt.printed {
 			t.Errorf("a %T prints as %s, want %s", tt.cell, got, tt.printed)
