@@ -121,14 +121,15 @@ func (r *recorder) omitLocalState() {
 	r.result.addGap(gapCopy, "the agent's state directory")
 }
 
-// hasForeignProc reports whether the local /proc is next to a copy, as it is for a copy in the root directory.
-func (r *recorder) hasForeignProc() bool {
-	if !r.IsCopy {
-		return false
-	}
-	adjacent, adjacentErr := os.Stat(filepath.Join(r.Sysfs, "..", "proc"))
-	local, localErr := os.Stat("/proc")
-	return adjacentErr == nil && localErr == nil && os.SameFile(adjacent, local)
+// HasForeignProc reports whether the local /proc is next to a copy of sysfs, as it is for a copy in the root directory.
+func HasForeignProc(root string) bool {
+	return isSameFile(filepath.Join(root, "..", "proc"), "/proc") && !isSameFile(root, "/sys")
+}
+
+func isSameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // readFunctions runs the readers that the agent uses besides the scan. The tap records their results and errors.
@@ -230,7 +231,7 @@ func (r *recorder) readDrives(ctx context.Context) {
 
 func (r *recorder) addHostUses() {
 	const subject = "the host's own use of its functions"
-	if r.hasForeignProc() {
+	if r.IsCopy && HasForeignProc(r.Sysfs) {
 		r.result.addGap(gapCopy, subject)
 		return
 	}
@@ -282,7 +283,7 @@ func (r *recorder) addVersions() {
 		"kernel": "../proc/sys/kernel/osrelease", "machine_vendor": "class/dmi/id/sys_vendor", "machine_model": "class/dmi/id/product_name",
 		"machine_firmware": "class/dmi/id/bios_version",
 	}
-	if r.hasForeignProc() {
+	if r.IsCopy && HasForeignProc(r.Sysfs) {
 		delete(files, "kernel")
 	}
 	for _, d := range r.tree.devices {

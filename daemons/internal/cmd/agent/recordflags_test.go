@@ -123,3 +123,33 @@ func TestRecordingOfACopyHasNothingOfTheLocalHost(t *testing.T) {
 		t.Errorf("want a note about the copy, got %q", replayed.Warnings)
 	}
 }
+
+func TestExplainOfACopyIgnoresTheLocalProc(t *testing.T) {
+	t.Parallel()
+	h := newNarrowHost(t)
+	root := t.TempDir()
+	copied := filepath.Join(root, "sys")
+	if err := os.Rename(writeSysfs(t, "0000:3b:00.0  15b3  20b5  0200  mlx5_core  0  net=eth0\n"), copied); err != nil {
+		t.Fatal(err)
+	}
+	// This interface is reported as soon as any route table can be read.
+	putFile(t, copied, "class/net/eth0/flags", "0x1003\n")
+	if err := os.Symlink("../bond0", filepath.Join(copied, "class/net/eth0/master")); err != nil {
+		t.Fatal(err)
+	}
+	copiedProc := t.TempDir()
+	putFile(t, copiedProc, "net/route", "")
+	for proc, wantsWarning := range map[string]bool{copiedProc: true, "/proc": false} {
+		link := filepath.Join(root, "proc")
+		if err := os.Symlink(proc, link); err != nil {
+			t.Fatal(err)
+		}
+		_, stdout, stderr := h.run(t, "explain", "--sysfs", copied)
+		if got := strings.Contains(stdout, "the host depends on"); got != wantsWarning {
+			t.Errorf("next to %s: warned = %t, want %t:\n%s%s", proc, got, wantsWarning, stdout, stderr)
+		}
+		if err := os.Remove(link); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

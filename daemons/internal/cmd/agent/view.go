@@ -18,6 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/hostrecord"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
@@ -32,6 +33,7 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 	isLocal := d.replay == nil && copied == ""
 	d.Sysfs = cmp.Or(copied, d.Sysfs)
 	tree := cachedTree{FS: d.newTree()}
+	tree.hasForeignProc = copied != "" && hostrecord.HasForeignProc(copied)
 	if tree.devices, tree.warnings, err = tree.FS.Scan(); err != nil {
 		return nil, err
 	}
@@ -86,6 +88,16 @@ type cachedTree struct {
 	sysfs.FS
 	devices  []pci.Device
 	warnings []pci.Warning
+	// hasForeignProc means that the /proc next to the tree belongs to another host.
+	hasForeignProc bool
+}
+
+// HostUses is [sysfs.FS.HostUses], but never applies the local routes and mounts to a copy.
+func (s cachedTree) HostUses() (map[pci.Address][]string, error) {
+	if s.hasForeignProc {
+		return nil, errors.New("the copy of sysfs has no /proc of its own")
+	}
+	return s.FS.HostUses()
 }
 
 // Scan returns the cached result.
