@@ -50,7 +50,11 @@ func (p Program) checkUpgrade(ctx context.Context, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	if root := call.String("sysfs"); root != "" {
+	if call.IsSet("sysfs") {
+		root := call.String("sysfs")
+		if root == "" {
+			return cli.Usagef("--sysfs needs a directory")
+		}
 		p.PCI = sysfs.New(root)
 		if _, _, err := p.PCI.Scan(); err != nil { // the checks would be skipped, and succeed
 			return fmt.Errorf("%w; name the root of a PCI tree with --sysfs", err)

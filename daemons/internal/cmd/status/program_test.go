@@ -320,4 +320,7 @@ func TestSysfsFlagReplacesTheHostsTree(t *testing.T) {
 	if code, out, errs := w.run("upgrade", "check", "--sysfs", filepath.Join(copied, "missing")); code != 1 {
 		t.Errorf("with a missing copy: exit code %d, want 1: %s%s", code, out, errs)
 	}
+	if _, out, errs := w.run("upgrade", "check", "--sysfs", ""); !strings.Contains(errs, "--sysfs needs a directory") {
+		t.Errorf("with an empty value: want a refusal, got %s%s", out, errs)
+	}
 }
