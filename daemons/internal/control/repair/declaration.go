@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
-	"github.com/go-cyborg/cyborg/daemons/internal/shellword"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -124,7 +123,7 @@ func (s *site) describeWaitingHolders(address hardware.Address) (warnings []stri
 		}
 		for _, h := range s.listHoldings(d) {
 			warnings = append(warnings, fmt.Sprintf("server %s holds another function of the new card, and cannot start before: cyborg-manage device replace %s %s",
-				h.instance, shellword.Quote(s.State.Host), hardware.ListAddresses(d)[0]))
+				h.instance, s.State.Host, hardware.ListAddresses(d)[0]))
 		}
 	}
 	return warnings
