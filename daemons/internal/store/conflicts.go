@@ -158,10 +158,27 @@ func (t *tx) describeHeldRelative(ctx context.Context, host string, device int64
 	if err != nil {
 		return "", err
 	}
+	obstacle := describeCleanupBlocker(h, usage, device)
+	if obstacle == "" {
+		return "", nil
+	}
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return obstacle, err
+	}
+	status, err := t.readHardwareStatus(ctx, host)
+	if err != nil {
+		return "", err
+	}
+	// A parked device that awaits its successor has no hardware. Its holder would wait forever if it delayed the new card's cleanup.
+	h.Devices = slices.DeleteFunc(h.Devices, func(d reconcile.Device) bool { return d.ID != device && status.ListPromises(&d) != nil })
+	return describeCleanupBlocker(h, reconcile.NewUsage(&h.HostFacts), device), nil
+}
+
+func describeCleanupBlocker(h *Host, usage *reconcile.Usage, device int64) string {
 	if i := slices.IndexFunc(h.Devices, func(own reconcile.Device) bool { return own.ID == device }); i >= 0 {
 		if b := usage.FindCleanupBlocker(&h.Devices[i]); b != nil {
-			return phrase.BeforeConflicting + b.String(), nil
+			return phrase.BeforeConflicting + b.String()
 		}
 	}
-	return "", nil
+	return ""
 }
