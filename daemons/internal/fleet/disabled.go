@@ -6,10 +6,17 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 )
 
-// describeDisabled returns the reason of a disabled device, with the given code.
-func (s *snapshot) describeDisabled(code Code, device string) Reason {
+// describeDisablement returns the reason of a disabled device, with the given code.
+func (s *snapshot) describeDisablement(code Code, device string) Reason {
 	detail := strings.TrimSuffix("the device is disabled: "+s.DisableReasons[device], ": ")
 	return newReason(code, detail, adviseOnDisabled(device, s.DisabledFor[device]))
+}
+
+// describeDisabled puts the declaration of a new card before the enabling, which would leave that card uncleaned.
+func (b *deviceBuilder) describeDisabled(code Code, device string) Reason {
+	disabled := b.describeDisablement(code, device)
+	declaration := b.findOwnSite().adviseOnChangedCard(b.DisabledFunctions[device])
+	return newReason(code, disabled.Detail, append(declaration, disabled.Ways...))
 }
 
 // adviseOnDisabled takes the servers for which a refused restore has disabled the device. Their ARQs do not show that they have
@@ -36,7 +43,7 @@ func (s *snapshot) addRefusedRestore(h *Host, d *Device) {
 	if len(servers) == 0 {
 		return
 	}
-	p := Problem{Host: h.Name, Address: d.Address, Reason: s.describeDisabled(CodeRestoreRefused, d.UUID)}
+	p := Problem{Host: h.Name, Address: d.Address, Reason: s.describeDisablement(CodeRestoreRefused, d.UUID)}
 	for _, server := range servers {
 		p.Servers = append(p.Servers, AffectedServer{Instance: server})
 	}

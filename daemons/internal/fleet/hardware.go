@@ -67,7 +67,7 @@ func (s *snapshot) addHardwareProblems(h *Host, stored *store.Host) {
 		h.addProblem("", describeDamage(h.Name, h.Devices[0].Address))
 	}
 	for _, burst := range status.Errors {
-		h.addProblem(burst.Address.String(), describeErrors(h.Name, burst))
+		h.addProblem(burst.Address.String(), s.findSite(stored, burst.Address.String()).describeErrors(burst))
 	}
 	for _, f := range status.Findings {
 		if h.isProblem(f) {
@@ -88,7 +88,7 @@ func (s *snapshot) addHardwareProblems(h *Host, stored *store.Host) {
 	}
 }
 
-func describeErrors(host string, burst hardware.ErrorBurst) Reason {
+func (s site) describeErrors(burst hardware.ErrorBurst) Reason {
 	detail := fmt.Sprintf("new uncorrectable PCIe errors: %d, the last at %s", burst.Count, formatTime(burst.Last))
 	action := "read the kernel log, and replace the card"
 	switch {
@@ -103,7 +103,12 @@ func describeErrors(host string, burst hardware.ErrorBurst) Reason {
 		detail += "; counted at its port " + burst.Port.String()
 		action = "read the kernel log, and reseat or replace the card"
 	}
-	return newReason(CodePCIErrors, detail, adviseOnDegradation(host, burst.Address, action))
+	change := s.adviseCardChange(s.address)
+	if len(change) > 0 {
+		action = "read the kernel log, and reseat the card"
+	}
+	ways := adviseOnDegradation(s.name, burst.Address, action)
+	return newReason(CodePCIErrors, detail, slices.Insert(ways, 1, change...))
 }
 
 // isProblem is false for functions that are merely spare: a wide rule selects bridges and auxiliary functions, and a GPU has

@@ -21,10 +21,10 @@ func (s site) adviseOnAbsence() remedy.Ways {
 	}
 	ways := remedy.Only(remedy.Do(remedy.RestoreDevice, restore))
 	if len(s.listHolders()) > 0 {
-		return slices.Concat(ways, s.adviseReplacement(), s.adviseLeaving())
+		return slices.Concat(ways, s.adviseRenewal(s.listLostCards()...), s.adviseLeaving())
 	}
 	if held, isFound := s.findHeldRelative(); isFound {
-		return slices.Concat(ways, held.adviseReplacement(), held.adviseLeaving())
+		return slices.Concat(ways, held.adviseRenewal(held.listLostCards()...), held.adviseLeaving())
 	}
 	if lacksMember := s.isSet() && !s.isRegrouped(); len(s.devices) == 0 || lacksMember {
 		ways = append(ways, s.adviseFitting())
@@ -107,7 +107,7 @@ func (s site) adviseOnFault() remedy.Ways {
 	}
 	ways := remedy.Only(remedy.Do(remedy.RestoreDevice, "read the host's kernel log, and reset or reseat the device"))
 	if len(s.listHolders()) > 0 {
-		return slices.Concat(ways, s.adviseReplacement(), s.adviseLeaving())
+		return slices.Concat(ways, s.adviseRenewal(s.address), s.adviseLeaving())
 	}
 	return append(ways, remedy.NewWay(remedy.DeviceIsGone, removeDevice()))
 }

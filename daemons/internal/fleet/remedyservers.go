@@ -75,11 +75,7 @@ func (s site) adviseReplacement() remedy.Ways {
 	if len(holders) == 0 || slices.ContainsFunc(holders, s.isDeleted) {
 		return nil
 	}
-	var steps []remedy.Step
-	isStopped := func(id string) bool { return s.servers[id].Status == "SHUTOFF" || s.servers[id].Status == "ERROR" }
-	if running := slices.DeleteFunc(slices.Clone(holders), isStopped); len(running) > 0 {
-		steps = append(steps, actOnServers(running, "stop").WithNote("if the server is running"))
-	}
+	steps := s.stopServers(holders)
 	replace := s.actOnDevice("replace")
 	if s.isDrive() {
 		replace = replace.WithNote("to give the server an empty drive in its place")
@@ -94,9 +90,7 @@ func (s site) adviseReplacement() remedy.Ways {
 		replace.MayBeNeedless = !s.isDrive() // a card of the same model can inherit its slot's holder
 	}
 	steps = append(steps, replace)
-	for _, id := range holders { // unlike a start, a hard reboot also works in ERROR; it takes one server
-		steps = append(steps, actOnServers([]string{id}, "reboot", "--hard"))
-	}
+	steps = append(steps, restartServers(holders)...)
 	way := remedy.NewWay(remedy.Always, steps...)
 	if !isUnfinished {
 		way = s.askForSpare(way)
@@ -115,6 +109,23 @@ func (s site) askForSpare(way remedy.Way) remedy.Way {
 		way.Replaces = append(way.Replaces, d.UUID)
 	}
 	return way
+}
+
+// stopServers returns no step if Nova shows all holders as stopped.
+func (s site) stopServers(holders []string) []remedy.Step {
+	var steps []remedy.Step
+	isStopped := func(id string) bool { return s.servers[id].Status == "SHUTOFF" || s.servers[id].Status == "ERROR" }
+	if running := slices.DeleteFunc(slices.Clone(holders), isStopped); len(running) > 0 {
+		steps = append(steps, actOnServers(running, "stop").WithNote("if the server is running"))
+	}
+	return steps
+}
+
+func restartServers(holders []string) (steps []remedy.Step) {
+	for _, id := range holders { // unlike a start, a hard reboot also works in ERROR; it takes one server
+		steps = append(steps, actOnServers([]string{id}, "reboot", "--hard"))
+	}
+	return steps
 }
 
 // hasNewCard reports whether a new card is in place, and only lacks its cleanup or a set of its own.

@@ -85,7 +85,7 @@ func (r Reason) withProspects(prospects []repair.Prospect) Reason {
 			ways[i] = adaptToProspects(way, own)
 		}
 	}
-	return newReason(r.Code, r.Detail, ways)
+	return newReason(r.Code, r.Detail, preferCardChange(ways))
 }
 
 const (

@@ -58,6 +58,7 @@ const (
 	DeviceIsUnwanted        Condition = "the device is not to be used again"
 	MemberIsExcluded        Condition = "you have excluded a member of the set for good"
 	DeviceIsSame            Condition = "it is the same card"
+	CardWasChanged          Condition = "you have put a new card into the slot"
 	StateIsAcceptable       Condition = "you accept this state"
 	DataIsExpendable        Condition = "the data on the device may be destroyed"
 	DifferenceIsUnexplained Condition = "no server is being built and no reservation is intended"

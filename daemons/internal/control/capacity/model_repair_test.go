@@ -152,6 +152,7 @@ func (m *model) awaitEndOfFailedBinds() {
 }
 
 func (m *model) planTask(p fleet.Problem, task remedy.Task) func() {
+	needsDeclaration := p.Ways.HasCommand("cyborg-manage", "device", "disable")
 	switch {
 	case isBindFailureProblem(p): // endOutages has removed the cause
 		return m.awaitEndOfFailedBinds
@@ -165,7 +166,7 @@ func (m *model) planTask(p fleet.Problem, task remedy.Task) func() {
 		return nil
 	case task == remedy.ProvideSpare:
 		return m.provideSpare
-	case task == remedy.FitDevice && m.failure.prefersNew:
+	case task == remedy.FitDevice && (m.failure.prefersNew || needsDeclaration):
 		return m.fitCard
 	case task == remedy.RegroupSet:
 		return m.dissolveSet
@@ -206,9 +207,7 @@ func (m *model) fitCard() {
 	f.vacateSlot()
 	oldSerial := regexp.MustCompile(`(?m)^(` + address + `.* serial=)\w+`)
 	m.host.Hardware.Devices = oldSerial.ReplaceAllString(m.host.Hardware.Devices, "${1}"+serial)
-	// Without a serial number, a new card passes for the old one if a server holds that. The manual names this limit.
-	passesForOldCard := !oldSerial.MatchString(m.host.Hardware.Devices) && m.countOccupied(testcloud.Set) > 0
-	if f.card == testcloud.SetMate && !passesForOldCard {
+	if f.card == testcloud.SetMate {
 		m.host.Memory.Write(address, "written by a former owner")
 	}
 	m.host.Reboot()
@@ -322,4 +321,24 @@ func TestProblemOfFailedBindsEndsAnHourAfterTheLastFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Few seeds let a member of a held set die on a host without serial numbers.
+func TestHeldSetWithoutSerialNumbersIsRepairedInTheModel(t *testing.T) {
+	const seed = 1
+	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) {
+		m := newModel(c, seed)
+		m.host.AwaitQuietPeriod()
+		for m.countOccupied(testcloud.Set) == 0 {
+			m.bootGuests()
+		}
+		m.failure = &failure{card: testcloud.SetMate, vacateSlot: m.host.KillCard(testcloud.SetMate)}
+		m.repair()
+		m.Pass(cleanupTime)
+		m.checkSafety()
+		m.checkQuiet()
+		if m.countOccupied(testcloud.Set) == 0 {
+			m.Error("the set is free, want its server to keep it")
+		}
+	})
 }
