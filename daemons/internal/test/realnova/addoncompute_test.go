@@ -69,7 +69,8 @@ func testComputeAddon(c cloud) {
 	defer c.offerAddonDevices(c.cn1)()
 	defer c.useDriver(c.cn1, "")
 	c.runCase("PageCorrectsTheGuestsOfUnchangedNova", testEnableComputeAddon)
-	c.runLongCase("RemedyDropsTheMdevThatUnchangedNovaKeeps", testReplacedMdevWithoutAddon)
+	c.runLongCase("KeptMdevIsDroppedByShelving", func(c cloud) { testKeptMdev(c, (*repair).shelveAndUnshelve) })
+	c.runLongCase("KeptMdevIsDroppedByAddon", func(c cloud) { testKeptMdev(c, (*repair).enableAddonAndReboot) })
 	withAddon := c.openAddonPage("Enable it in nova-compute")
 	c.useDriver(c.cn1, withAddon.steps.TakeConfig()) // the cases above may not be selected
 	withAddon.steps.SkipRest()

@@ -89,8 +89,8 @@ func testAddonAfterReplacement(c cloud) {
 	c.verify()
 }
 
-// testReplacedMdevWithoutAddon uses a guest without PCI functions, whose definition has nothing else of Cyborg's.
-func testReplacedMdevWithoutAddon(c cloud) {
+// testKeptMdev runs one remedy for a guest in which an unchanged Nova has kept a replaced mdev. The guest has no PCI function.
+func testKeptMdev(c cloud, runRemedy func(*repair, *server)) {
 	if !c.nova.attachesMdevs() {
 		c.T.Skipf("Nova %d attaches no mdev without the add-on", c.nova)
 	}
@@ -112,14 +112,33 @@ func testReplacedMdevWithoutAddon(c cloud) {
 
 	operator := &repair{cloud: c, host: h}
 	operator.waitForAdvice(old.HandleUUID)
-	operator.waitForAdvice(`add-on\s+for\s+nova-compute`)
-	reboot := operator.waitForAdvice("openstack server reboot --hard [-0-9a-f]+")
-	p := c.openAddonPage("Enable it in nova-compute")
-	p.runThrough("systemctl restart nova-compute")
-	p.steps.SkipRest()
-	c.openstack(manual.SplitCommand(reboot)[1:]...)
-	c.waitForNova(s)
+	runRemedy(operator, s)
 	c.expectBoundHostdevs(s)
 	c.startAgent(h)
 	c.waitForOmission(s, false)
+}
+
+// readServerCommand returns the arguments of the OpenStack client that "host show" prints for an action on a server.
+func (r *repair) readServerCommand(action string, s *server) []string {
+	return manual.SplitCommand(r.waitForAdvice("openstack server " + action + " .*" + s.id))[1:]
+}
+
+func (r *repair) shelveAndUnshelve(s *server) {
+	shelve := r.readServerCommand("shelve", s)
+	unshelve := r.readServerCommand("unshelve", s)
+	r.openstack(shelve...)
+	s.expect(offloaded, nil)
+	r.waitForNova(s)
+	r.openstack(unshelve...)
+	r.waitForSpawn(s, r.host)
+}
+
+func (r *repair) enableAddonAndReboot(s *server) {
+	r.waitForAdvice(`add-on\s+for\s+nova-compute`)
+	reboot := r.readServerCommand("reboot", s)
+	p := r.openAddonPage("Enable it in nova-compute")
+	p.runThrough("systemctl restart nova-compute")
+	p.steps.SkipRest()
+	r.openstack(reboot...)
+	r.waitForNova(s)
 }
