@@ -281,6 +281,7 @@ func testAddonBesideNovaVGPUs(c cloud) {
 	defer c.replaceCard(s, old.address())()
 	c.hardReboot(s, alice)
 	c.expectHostdevs(s, c.listWantedHostdevs(s, own...)...)
+	c.startAgent(h) // it notices at once that no definition has the old mdev
 }
 
 func testAddonWithPythonAPI(c cloud) {

@@ -189,6 +189,7 @@ func testRebootBeforeRestore(c cloud) {
 	testutil.Must(c.T, compareLists("devices after a dry run", c.boundDevices(s), before))
 	c.restore(s)
 	c.manage("arq", "restore", s.id) // repeating it changes nothing
+	c.startAgent(s.host)             // otherwise the guest counts as one without ARQs until the next period
 	c.verify()
 }
 
