@@ -104,21 +104,9 @@ func (t *tx) vacateDevice(ctx context.Context, host, device string, e AuditEntry
 	if err != nil {
 		return false, err
 	}
-	h, err := t.readWholeDevices(ctx, "d.uuid", device)
-	if err != nil || len(h.Devices) == 0 {
-		return false, err
-	}
-	state, err := t.readHostState(ctx, host)
-	if err != nil {
-		return false, err
-	}
-	isDue, isNew := register.Vacate(&h.Devices[0], record.Status, state.Report.Problems...)
-	if !isNew {
-		return isDue, nil
-	}
-	kept := hardware.ListKeptMembers(&h.Devices[0], record.Status, state.Report.Problems)
-	if err := t.checkMembersAreEnabled(ctx, host, &h.Devices[0], kept); err != nil {
-		return false, err
+	isDue, isNew, err := t.vacateInMemory(ctx, host, device, record.Status, &register)
+	if err != nil || !isNew {
+		return isDue, err
 	}
 	if err := t.saveRegister(ctx, host, register); err != nil {
 		return false, err
@@ -127,6 +115,27 @@ func (t *tx) vacateDevice(ctx context.Context, host, device string, e AuditEntry
 		return false, err
 	}
 	return true, t.appendAudit(ctx, e)
+}
+
+// vacateInMemory makes the decision of [Store.VacateDevice], and changes only the given register.
+func (t *tx) vacateInMemory(ctx context.Context, host, device string, status hardware.Status, register *hardware.Register) (isDue, isNew bool, err error) {
+	h, err := t.readWholeDevices(ctx, "d.uuid", device)
+	if err != nil || len(h.Devices) == 0 {
+		return false, false, err
+	}
+	state, err := t.readHostState(ctx, host)
+	if err != nil {
+		return false, false, err
+	}
+	isDue, isNew = register.Vacate(&h.Devices[0], status, state.Report.Problems...)
+	if !isNew {
+		return isDue, false, nil
+	}
+	kept := hardware.ListKeptMembers(&h.Devices[0], status, state.Report.Problems)
+	if err := t.checkMembersAreEnabled(ctx, host, &h.Devices[0], kept); err != nil {
+		return false, false, err
+	}
+	return true, true, nil
 }
 
 // checkMembersAreEnabled refuses members that were disabled by their address, because a successor begins enabled.

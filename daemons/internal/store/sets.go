@@ -16,12 +16,20 @@ const isSet = "(p.driver_name = '" + pci.SetDriverName + "')"
 
 func (p *bindTarget) isSet() bool { return value(p.DriverName) == pci.SetDriverName }
 
+// checkSetSize refuses a group that does not ask for the whole of a set. It accepts any group for another deployable.
+func (p *bindTarget) checkSetSize(group arq.Group) (refused error) {
+	amount, _ := group.Requests() // an invalid amount is refused too
+	if !p.isSet() || amount == p.NumAccelerators {
+		return nil
+	}
+	return refuseHandles(p.ID, fmt.Sprintf("it is a set of %d functions, but the device profile asks for %d", p.NumAccelerators, amount))
+}
+
 // prepareSetBind refuses a request that does not ask for the whole of a set. Otherwise it makes sure that the host has a
 // topology, without which a bind neither locks the host nor looks at other holders.
 func (t *tx) prepareSetBind(ctx context.Context, q *arq.Request, p *bindTarget) (refused, err error) {
-	if amount, _ := q.Group.Requests(); amount != p.NumAccelerators { // an invalid amount is refused too
-		reason := fmt.Sprintf("it is a set of %d functions, but the device profile asks for %d", p.NumAccelerators, amount)
-		return refuseHandles(p.ID, reason), nil
+	if refused := p.checkSetSize(q.Group); refused != nil {
+		return refused, nil
 	}
 	extended, err := t.hasExtensions(ctx)
 	switch {

@@ -129,6 +129,9 @@ func TestReplaceTakesASpareSet(t *testing.T) {
 		s := b.BootStopped(b.Host.Set(scene.OnBus("1b")))
 		putBack := b.Host.PullCard(scene.OnBus("1c"))
 		b.Pass(3 * time.Minute)
+		if shown := b.Manage("health").Stdout; !strings.Contains(shown, "has a spare at "+scene.OnBus("2b")) {
+			b.Errorf("health prints:\n%s\nwant the other set as a spare", shown)
+		}
 		b.ReplaceAt(scene.OnBus("1c"))
 		putBack()
 		b.WantRestart(s, scene.OnBus("2b"), scene.OnBus("2c"))

@@ -22,9 +22,10 @@ type Prospect struct {
 }
 
 // FindSpares plans the replacement of the devices with the given UUIDs, and changes nothing. Unlike a dry run of
-// [Restorer.Replace], it accepts servers that are running.
+// [Restorer.Replace], it accepts servers that are running, and only reads the database.
 func (r Restorer) FindSpares(ctx context.Context, host string, devices []string) (prospects []Prospect, err error) {
 	from := r.newSources()
+	from.rehearsal = preview{r.Store}
 	site, err := from.readSite(ctx, host)
 	if err != nil {
 		return nil, err
@@ -72,4 +73,25 @@ func (s sources) findProspect(ctx context.Context, o ReplacementOrder, h holding
 	planned[p.spare.plan.Provider] += len(p.spare.plan.Requests)
 	exchange := p.describe(p.spare.bound)
 	return Prospect{Spare: &exchange.NewAddress}
+}
+
+// preview is the [rehearser] of a search for spares. It takes no lock, so a view cannot delay a bind.
+type preview struct{ db *store.Store }
+
+func (preview) restore(context.Context, store.Restoration) (store.Restored, error) {
+	return store.Restored{}, errors.ErrUnsupported
+}
+
+func (v preview) replace(ctx context.Context, r store.Replacement) (store.Restored, error) {
+	bound, err := v.db.PreviewReplacement(ctx, r)
+	return store.Restored{Bound: bound}, err
+}
+
+func (v preview) park(ctx context.Context, p parking) (isDue bool, err error) {
+	return v.db.PreviewVacancy(ctx, p.host, p.device)
+}
+
+// declareCard is unsupported, because only an operator can know that a card is new.
+func (preview) declareCard(context.Context, store.NewCard) (isNew bool, err error) {
+	return false, errors.ErrUnsupported
 }

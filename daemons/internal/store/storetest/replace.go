@@ -29,8 +29,17 @@ func testReplaceDevice(t *testing.T, target Target) {
 	if _, isRefused := errors.AsType[*store.RestoreError](err); !isRefused {
 		t.Fatalf("ReplaceDevice() with another instance's drive: %v, want a refusal", err)
 	}
+	_, err = f.PreviewReplacement(f.ctx, plan)
+	if _, isRefused := errors.AsType[*store.RestoreError](err); !isRefused {
+		t.Errorf("PreviewReplacement() with another instance's drive: %v, want a refusal", err)
+	}
 
 	plan.Provider = spare.Deployables[0].Offer
+	previewed, err := f.PreviewReplacement(f.ctx, plan)
+	f.ok(err)
+	if len(previewed) != 1 || previewed[0].Handle.UUID != spare.Deployables[0].Handles[0].UUID {
+		t.Errorf("PreviewReplacement() = %+v, want one ARQ with the handle of device %s", previewed, spare.UUID)
+	}
 	_, err = f.ReplaceDevice(store.WithDryRun(f.ctx), plan)
 	f.ok(err)
 	in.set(first(1, store.StageCommitted, driver.ErrBadConn))
@@ -70,6 +79,10 @@ func testDeclareNewCard(t *testing.T, target Target) {
 		t.Errorf("RehearseVacancy() = %t, %v, want true", isDue, err)
 	}
 	for _, want := range []bool{true, false} {
+		isDeclared := !want
+		if isDue, err := f.PreviewVacancy(f.ctx, f.host, card.UUID); isDue != isDeclared || err != nil {
+			t.Errorf("PreviewVacancy() = %t, %v, want %t", isDue, err, isDeclared)
+		}
 		if isNew, err := f.DeclareNewCard(f.ctx, declared); isNew != want || err != nil {
 			t.Errorf("DeclareNewCard() = %t, %v, want %t", isNew, err, want)
 		}

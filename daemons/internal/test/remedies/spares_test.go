@@ -1,9 +1,13 @@
 package remedies_test
 
 import (
+	"io"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
@@ -13,6 +17,25 @@ func (w *world) wantHealthInOrder(earlier, later string) {
 	if shown := w.wantHealth(3, earlier, later); strings.Index(shown, earlier) > strings.Index(shown, later) {
 		w.Errorf("health prints:\n%s\nwant %q before %q", shown, earlier, later)
 	}
+}
+
+// writeOrLock also matches SELECT FOR UPDATE.
+var writeOrLock = regexp.MustCompile(`\b(INSERT|UPDATE|DELETE)\b`)
+
+// showReadOnly returns the output of a view, and checks that it neither writes nor locks a row.
+func (w *world) showReadOnly(view string) string {
+	tool := w.Tool()
+	tool.DatabaseFault = func(at store.Point) error {
+		if writeOrLock.MatchString(at.SQL) {
+			w.Errorf("%s runs %q in %s, want only reads", view, at.SQL, at.Op)
+		}
+		return nil
+	}
+	var out strings.Builder
+	tool.Main(w.Context(), service.Invocation{
+		Args: w.AddConfigFlags(w.ConfigFile, strings.Fields(view)...), Hostname: "operator", Stdout: &out, Stderr: io.Discard,
+	})
+	return out.String()
 }
 
 func TestEveryViewAgreesWithDeviceReplaceAboutASpare(t *testing.T) {
@@ -44,8 +67,8 @@ func TestEveryViewAgreesWithDeviceReplaceAboutASpare(t *testing.T) {
 					want = "The host has a spare at " + third
 				}
 				w.wantHealthInOrder(want, "openstack server stop")
-				for _, view := range []string{"host show cn1", "device show cn1 " + first, "server show " + s.ID} {
-					if shown := w.Manage(strings.Fields(view)...).Stdout; strings.Count(shown, want) != 1 {
+				for _, view := range []string{"health", "host show cn1", "device show cn1 " + first, "server show " + s.ID} {
+					if shown := w.showReadOnly(view); strings.Count(shown, want) != 1 {
 						w.Errorf("%s prints:\n%s\nwant %q once", view, shown, want)
 					}
 				}
@@ -56,6 +79,19 @@ func TestEveryViewAgreesWithDeviceReplaceAboutASpare(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNewDriveInTheBayIsFoundWithoutWriting(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.loseHalfOfAMirror()
+		w.plugNewDrive()
+		w.settle()
+		const want = "The host has no spare, but new hardware"
+		if shown := w.showReadOnly("health"); !strings.Contains(shown, want) {
+			w.Errorf("health prints:\n%s\nwant %q", shown, want)
+		}
+		w.FollowRemedies(w.operator)
+	})
 }
 
 func TestOneSpareIsNotPromisedToTwoServers(t *testing.T) {
