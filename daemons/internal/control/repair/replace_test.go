@@ -256,7 +256,7 @@ func crashReplace(b scene.Bay, writes int32) (hasCrashed bool) {
 
 func replaceWithTool(b scene.Bay, tool manage.Tool, flags ...string) string {
 	var output bytes.Buffer
-	args := []string{"--config-file", b.ConfigFile, "device", "replace", "cn1", failedBay}
+	args := b.AddConfigFlags(b.ConfigFile, "device", "replace", "cn1", failedBay)
 	tool.Main(b.Context(), service.Invocation{
 		Args: append(args, flags...), Hostname: "operator", Stdout: &output, Stderr: &output,
 	})

@@ -74,7 +74,7 @@ func TestReplaceThatIsInterruptedSaysToRepeatIt(t *testing.T) {
 		defer time.AfterFunc(5*time.Second, interrupt).Stop()
 		var output bytes.Buffer
 		code := b.Tool().Main(ctx, service.Invocation{
-			Args:     []string{"--config-file", b.ConfigFile, "device", "replace", "cn1", seats.locate('N')},
+			Args:     b.AddConfigFlags(b.ConfigFile, "device", "replace", "cn1", seats.locate('N')),
 			Hostname: "operator", Stdout: &output, Stderr: &output,
 		})
 		if code == 0 || !strings.Contains(output.String(), "interrupted; repeat the command") {

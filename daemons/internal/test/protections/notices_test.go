@@ -69,7 +69,7 @@ func tryAgentCommand(c *testcloud.Cloud, h *testcloud.Host, args ...string) (cod
 	file := filepath.Join(h.Dir, "cyborg.conf")
 	writeFile(c, file, fmt.Sprintf("[DEFAULT]\nstate_path = %s\n[agent]\nnova_config_files =\nlibvirt_guest_dir = %[1]s/libvirt\n%s", h.Dir, h.Hardware.Config))
 	var out strings.Builder
-	call := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: h.Name, Stdout: &out, Stderr: &out}
+	call := service.Invocation{Args: c.AddConfigFlags(file, args...), Hostname: h.Name, Stdout: &out, Stderr: &out}
 	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, Custom: h.Hardware.Drivers}
 	daemon.OpenBus = c.Tool().OpenBus
 	code = daemon.Main(c.Context(), call)

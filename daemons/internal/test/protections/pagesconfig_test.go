@@ -18,10 +18,11 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
-// newInvocation returns the call of a page's command with a configuration file.
-func newInvocation(args []string, file string, output io.Writer) service.Invocation {
+// newInvocation returns the call of a page's command with a configuration file, and without the machine's cyborg.conf.d.
+func newInvocation(t *testing.T, args []string, file string, output io.Writer) service.Invocation {
+	flags := []string{"--config-file", file, "--config-dir", t.TempDir()}
 	return service.Invocation{
-		Program: args[0], Args: append([]string{"--config-file", file}, args[1:]...), Hostname: "controller-1", Stdout: output, Stderr: output,
+		Program: args[0], Args: slices.Concat(flags, args[1:]), Hostname: "controller-1", Stdout: output, Stderr: output,
 	}
 }
 
@@ -33,7 +34,7 @@ func TestConfigPageFindsAMisspeltOption(t *testing.T) {
 				return ""
 			}
 			var findings strings.Builder
-			call := newInvocation(args, c.ConfigFile, &findings)
+			call := newInvocation(c.T, args, c.ConfigFile, &findings)
 			if code := (conductorcmd.Daemon{}).Main(c.Context(), call); code != 0 {
 				c.Errorf("%v exits with %d, want 0", args, code)
 			}
@@ -51,7 +52,7 @@ func TestAPIPageDeniesTheListOfDevicesToMembers(t *testing.T) {
 		var code int
 		p := manual.Open(c.T, "deploy/api.md", func(args []string) string {
 			var output strings.Builder
-			code = apicmd.Main(c.Context(), newInvocation(args, c.ConfigFile, &output))
+			code = apicmd.Main(c.Context(), newInvocation(c.T, args, c.ConfigFile, &output))
 			return output.String()
 		}, "Change a rule")
 		p.RunThrough("policy list")
@@ -78,7 +79,7 @@ func TestDatabasePageCreatesTheWholeSchema(t *testing.T) {
 	manual.Open(t, "deploy/database.md", func(args []string) string {
 		var output strings.Builder
 		withoutRunuser := args[slices.Index(args, "--")+1:]
-		call := newInvocation(withoutRunuser, file, &output)
+		call := newInvocation(t, withoutRunuser, file, &output)
 		switch call.Program {
 		case "cyborg-dbsync":
 			if code := (dbsync.Program{Invocation: call}).Run(t.Context()); code != 0 {

@@ -104,8 +104,9 @@ func (s *simulation) replaceHeldCard(ctx context.Context, h *simulatedHost) erro
 
 func (s *simulation) runManage(ctx context.Context, args ...string) error {
 	var stderr strings.Builder
+	flags := []string{"--config-file", locateManageConfig(s.dir), "--config-dir", locateEmptyConfigDir(s.dir)}
 	call := service.Invocation{
-		Args: append([]string{"--config-file", locateManageConfig(s.dir)}, args...), Hostname: "demo", Stdout: io.Discard, Stderr: &stderr,
+		Args: append(flags, args...), Hostname: "demo", Stdout: io.Discard, Stderr: &stderr,
 	}
 	if code := (manage.Tool{}).Main(ctx, call); code != 0 {
 		return fmt.Errorf("%s %s: %s", manage.Program, strings.Join(args, " "), strings.TrimSpace(stderr.String()))
