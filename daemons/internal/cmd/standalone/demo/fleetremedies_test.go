@@ -154,9 +154,20 @@ func (sh shell) follow(p fleet.Problem, way remedy.Way) {
 			})
 		}
 	}
-	sh.await("the end of "+string(p.Code), func() bool {
-		return !slices.ContainsFunc(sh.listProblems(), func(q fleet.Problem) bool { return q.Remedy == p.Remedy })
-	})
+	// The prose would also change if a search for spares timed out.
+	hasSameCommands := func(q fleet.Problem) bool { return slices.Equal(listCommands(q), listCommands(p)) }
+	sh.await("the end of "+string(p.Code), func() bool { return !slices.ContainsFunc(sh.listProblems(), hasSameCommands) })
+}
+
+func listCommands(p fleet.Problem) (lines []string) {
+	for _, way := range p.Ways {
+		for _, step := range way.Steps {
+			if len(step.Command) > 0 {
+				lines = append(lines, step.CommandLine())
+			}
+		}
+	}
+	return lines
 }
 
 func listWaysWithCommands(p fleet.Problem) remedy.Ways {
