@@ -192,9 +192,11 @@ func (s site) adviseDeletion(servers []string) remedy.Way {
 func (s site) describeStaleHost() Reason {
 	r := staleReason(s.name)
 	withPorts := s.listServers(s.host.Devices, mayServePort) // Nova refuses to evacuate them
+	var evacuated []string
 	var steps []remedy.Step
 	for _, id := range s.listServers(s.host.Devices, isAnyHandle) {
 		if !slices.Contains(withPorts, id) {
+			evacuated = append(evacuated, id)
 			steps = append(steps, actOnServers([]string{id}, "evacuate"))
 		}
 	}
@@ -202,11 +204,14 @@ func (s site) describeStaleHost() Reason {
 		return r
 	}
 	steps[0].Text = "once it is switched off"
+	// The openstack client asks for microversion 2.95 or later, in which an evacuated server stays stopped.
+	start := actOnServers(evacuated, "start").WithNote("for the servers that were running, once they are SHUTOFF on their new hosts")
 	forget := remedy.Manage("host", "forget", s.name).WithNote("once no server has its devices and you have deleted its compute service in Nova")
 	for i, way := range r.Ways {
 		if way.If == remedy.HostIsGone {
-			r.Ways[i].Steps = slices.Concat(steps, []remedy.Step{forget})
-			r.Ways[i].Warning = "its servers lose the data on their NVMe drives and local disks, and " + way.Warning
+			r.Ways[i].Steps = slices.Concat(steps, []remedy.Step{start, forget})
+			r.Ways[i].Warning = "its servers lose the data on their local disks, and " + way.Warning
+			r.Ways[i].ErasesDrivesOf = s.selectDriveOwners(evacuated)
 		}
 	}
 	return newReason(r.Code, r.Detail, r.Ways)

@@ -3,6 +3,7 @@ package remedies_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -66,6 +67,18 @@ func TestRemedySaysWhoseDrivesItErases(t *testing.T) {
 		w.wantShown("cannot be undone"+warning+withDrive.ID, true)
 		w.wantShown("server delete "+without.ID, true)
 		w.wantShown(warning+without.ID, false)
+	})
+}
+
+func TestEvacuationNamesTheLostDrivesAndIsFollowedByAStart(t *testing.T) {
+	runWorld(t, func(w *world) {
+		w.addHost(testcloud.Drives(first))
+		s := w.bootOnFirst()
+		w.host.StopAgent()
+		w.Pass(15 * time.Minute)
+		w.wantHealthInOrder("erases the NVMe drives of server "+s.ID, "server evacuate "+s.ID)
+		w.wantHealthInOrder("server evacuate "+s.ID, "server start "+s.ID)
+		w.host.StartAgent()
 	})
 }
 

@@ -157,7 +157,7 @@ func (s *simulation) unshelveServer(ctx context.Context, server novasim.Server) 
 	return fmt.Errorf("no host has a free device for server %s", server.Name)
 }
 
-// evacuateServer gives the server of a dead host a device on another one.
+// evacuateServer gives the server of a dead host a device on another one. Like the real client, it leaves the server stopped.
 func (s *simulation) evacuateServer(ctx context.Context, server novasim.Server) error {
 	overview, err := s.Overview(ctx)
 	if err != nil {
@@ -169,7 +169,10 @@ func (s *simulation) evacuateServer(ctx context.Context, server novasim.Server) 
 	if err := s.shelveServer(ctx, server); err != nil {
 		return err
 	}
-	return s.unshelveServer(ctx, server)
+	if err := s.unshelveServer(ctx, server); err != nil {
+		return err
+	}
+	return s.stopServer(ctx, server)
 }
 
 // acceptLocking changes nothing: a lock does not restrict an administrator, and the simulated fleet has no other users.
