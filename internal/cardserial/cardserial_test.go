@@ -14,6 +14,7 @@ func TestPlaceholdersAreToldFromSerialNumbers(t *testing.T) {
 		"01-23-45-67-89-ab-cd-ef", "0123456789", "1234567890", "123456789", "12-34-56-78-12-34-56-78", "N/A", "Default string",
 		"To Be Filled By O.E.M.", "00-00-00-01-01-00-0a-35", "01-00-00-00-68-4c-e0-00",
 		"00-00-00-00-00-2d-b0-48", "0x00000000002DB048", "48-B0-2D-00-00-00-00-00", "00-00-00-00-00-c9-02-00", "3c-fd-fe-ff-ff-00-00-00",
+		"48b02d0000000000", "00-00-00-fe-ff-21-1b-00",
 	} {
 		if !cardserial.IsPlaceholder(value) {
 			t.Errorf("%q is a serial number, want a placeholder", value)
@@ -22,6 +23,7 @@ func TestPlaceholdersAreToldFromSerialNumbers(t *testing.T) {
 	for _, value := range []string{
 		"3c-fd-fe-ff-ff-a1-b2-c3", "00-00-00-00-00-00-00-01", "00-00-00-00-00-00-00-0f", "692251001124", "1234567891", "PCB052715-0065", "11", "b", "ff", "\xfe", "\x80\x91\xa2\xb3\xc4\xd5",
 		"01-00-00-00-00-2d-b0-48", "48-b0-2d-00-00-00-00-01", "3c-fd-fe-ff-ff-00-00-ff", "00-00-00-00-00-00-ff-fc", "00-00-00-00-00-12-34-56", "0000000000123448",
+		"00-00-00-00-00-01-86-a0", "a0-86-01-00-00-00-00-00", // card number 100000
 	} {
 		if cardserial.IsPlaceholder(value) {
 			t.Errorf("%q is a placeholder, want a serial number", value)

@@ -29,20 +29,21 @@ func IsPlaceholder(value string) bool {
 	switch text {
 	case "na", "none", "null", "unknown", "notspecified", "notavailable", "defaultstring", "tobefilledbyoem":
 		return true
-	case "0000000101000a35", "01000000684ce000", "00000000002db048": // Xilinx's PCIe cores, Realtek's controllers and NVIDIA's GB10
+	case "0000000101000a35", "01000000684ce000": // the defaults of Xilinx's PCIe cores and of Realtek's controllers
 		return true
 	}
 	isErasedMemory := len(value) > 1 && strings.ReplaceAll(value, "\xff", "") == ""
-	return isErasedMemory || isBlank(text) || isPattern(text) || isBareVendorPrefix(strings.ToLower(value))
+	return isErasedMemory || isBlank(text) || isPattern(text) || isBareVendorPrefix(text)
 }
 
 // isBareVendorPrefix reports whether a PCIe serial number has a vendor's prefix and no number of its own. Cards show it in either
 // byte order.
-func isBareVendorPrefix(value string) bool {
-	if !pcieFormat.MatchString(value) {
+func isBareVendorPrefix(text string) bool {
+	const euiSize = 8
+	number, err := hex.DecodeString(text)
+	if err != nil || len(number) != euiSize {
 		return false
 	}
-	number, _ := hex.DecodeString(strings.ReplaceAll(value, "-", "")) // the format admits only pairs of digits
 	reversed := slices.Clone(number)
 	slices.Reverse(reversed)
 	return hasOnlyOUI(number) || hasOnlyOUI(reversed)
@@ -50,12 +51,25 @@ func isBareVendorPrefix(value string) bool {
 
 // hasOnlyOUI reports whether an EUI-64 is blank after its organizationally unique identifier.
 func hasOnlyOUI(eui []byte) bool {
-	const localOrMulticast = 0x03
-	isAssignable := eui[0]&localOrMulticast == 0
-	mayBeCounter := eui[2] == 0 // the value of a card that is numbered from 1 fits into two bytes
-	// A MAC address becomes an EUI-64 by the insertion of ff-ff or ff-fe.
-	isRestBlank := slices.Contains([]string{"0000000000", "ffff000000", "fffe000000"}, hex.EncodeToString(eui[3:]))
-	return isAssignable && !mayBeCounter && isRestBlank
+	switch hex.EncodeToString(eui[3:]) {
+	case "ffff000000", "fffe000000": // a MAC address becomes an EUI-64 by the insertion of ff-ff or ff-fe
+		return true
+	case "0000000000": // a card that is numbered from 1 has these zeros too
+		return isKnownOUI(hex.EncodeToString(eui[:3]))
+	}
+	return false
+}
+
+func isKnownOUI(oui string) bool {
+	return slices.Contains([]string{
+		"00044b", "48b02d", // NVIDIA
+		"001b21", "00a0c9", // Intel
+		"0002c9", // Mellanox
+		"000a35", // Xilinx
+		"001018", // Broadcom
+		"002538", // Samsung
+		"00e04c", // Realtek
+	}, oui)
 }
 
 // keepAlphanumeric also keeps the replacement of an invalid byte, so that a binary serial number does not become empty.
