@@ -17,6 +17,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
+// precautionYear replaces the time of an attach handle while its card awaits the cleanup after a boot.
+const precautionYear = 1970
+
 // hostState is the conductor's view of a host. The zero value means that the host's state is unknown.
 type hostState struct {
 	devices  []reconcile.Device
@@ -76,10 +79,11 @@ func (s hostState) apply(h *explain.Host, reported []reconcile.Device, unusable 
 		for _, holder := range s.holders[address] {
 			holder.Instance = s.statuses[holder.Handle].Instance
 			holder.ARQ = s.statuses[holder.Handle].ARQ
-			// A handle that is in use only for a cleanup has no guest, and its time is not that of a bind.
-			if holder.ARQ != "" || !stored.isInCleanup() {
-				f.Holders = append(f.Holders, holder)
+			holder.IsCleanup = holder.ARQ == "" && stored.isInCleanup()
+			if holder.Since.Year() == precautionYear {
+				holder.Since = h.At
 			}
+			f.Holders = append(f.Holders, holder)
 		}
 	}
 	for i := range h.Functions {

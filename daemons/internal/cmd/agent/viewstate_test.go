@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
@@ -112,16 +113,21 @@ func TestCardThatAwaitsCleanupIsHeldOnlyWithAnARQ(t *testing.T) {
 			NumAccelerators: 1, Handles: []reconcile.Handle{{UUID: "h", Type: arq.HandlePCI, Info: pci.CPIDInfo(address), InUse: true}},
 		}},
 	}
-	for request, want := range map[string]int{"": 0, "q": 1} {
-		h := &explain.Host{Functions: []explain.Function{{Address: address.String(), Verdict: explain.Offered}}}
+	stored := explain.Holder{Handle: "h", Since: time.Date(1970, time.July, 1, 0, 0, 0, 0, time.UTC)}
+	now := time.Date(2027, time.January, 2, 0, 0, 0, 0, time.UTC)
+	for request, want := range map[string]string{"": "reserved until it is clean", "q": "held at least since 2027"} {
+		h := &explain.Host{At: now, Functions: []explain.Function{{Address: address.String(), Verdict: explain.Offered}}}
 		s := hostState{
-			devices: []reconcile.Device{card}, holders: map[pci.Address][]explain.Holder{address: {{Handle: "h"}}},
+			devices: []reconcile.Device{card}, holders: map[pci.Address][]explain.Holder{address: {stored}},
 			statuses: map[string]cyborg.HandleStatus{"h": {ARQ: request}},
 		}
 		s.apply(h, nil, nil)
 		f := h.Functions[0]
-		if len(f.Holders) != want {
-			t.Errorf("with the ARQ %q: holders %v, want %d", request, f.Holders, want)
+		if len(f.Holders) != 1 {
+			t.Fatalf("with the ARQ %q: holders %v, want the handle in use", request, f.Holders)
+		}
+		if got := f.Holders[0].String(); !strings.HasPrefix(got, want) {
+			t.Errorf("with the ARQ %q: holder %q, want %q", request, got, want)
 		}
 		if !strings.Contains(f.Reason, "pending_cleaning") {
 			t.Errorf("with the ARQ %q: reason %q, want the device's state", request, f.Reason)

@@ -104,10 +104,15 @@ type Holder struct {
 	// Instance and ARQ are empty while the device is being cleaned, or if the conductor is too old to supply them.
 	Instance string `json:"instance_uuid,omitempty"`
 	ARQ      string `json:"arq_uuid,omitempty"`
+	// IsCleanup means that no guest has the handle, which stays in use until the device is clean.
+	IsCleanup bool `json:"cleanup,omitempty"`
 }
 
 // String describes the allocation for display.
 func (h Holder) String() string {
+	if h.IsCleanup {
+		return "reserved until it is clean (attach handle " + h.Handle + ")"
+	}
 	text := "held at least since " + h.Since.Format("2006-01-02 15:04 UTC") + " (attach handle " + h.Handle + ")"
 	if h.ARQ != "" {
 		text += " by instance " + h.Instance + " with ARQ " + h.ARQ
