@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -99,16 +100,29 @@ func (a *Agent) checkCanRemove(card hardware.MdevCard, guests guestdir.Contents)
 	if !hasTree || a.cfg.FallbackMediator == nil {
 		return ErrUnable
 	}
-	for kind := range card.Units { // a device's file "remove" has the permissions of this one
-		err := tree.Writable(pci.Address(card.Address), path.Join(mdevTypesDir, kind, "create"))
-		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-			return fmt.Errorf("%w; run the agent with CAP_DAC_OVERRIDE and /sys writable, as the systemd unit does", err)
-		}
+	if err := checkMdevPermission(tree, card); err != nil {
+		return err
 	}
 	// Nova cannot create a device without mdevctl, so a real host has the directory, and only a container hides it.
 	if card.IsGeneric && a.cfg.findSysfs() == defaultSysfs {
 		if _, err := os.Stat(a.locateMdevctlDir()); err != nil {
 			return fmt.Errorf("find persistent devices: %w; install mdevctl, or mount its directory", err)
+		}
+	}
+	return nil
+}
+
+// checkMdevPermission returns an error if the agent may not remove the mediated devices of a card.
+func checkMdevPermission(tree mdevTree, card hardware.MdevCard) error {
+	parent := pci.Address(card.Address)
+	kinds := slices.Collect(maps.Keys(card.Units))
+	if len(kinds) == 0 { // as after a change of type, while a device of the former type takes all the room
+		kinds, _ = tree.Entries(parent, mdevTypesDir) // a card without types has nothing to remove
+	}
+	for _, kind := range kinds { // a device's file "remove" has the permissions of this one
+		err := tree.Writable(parent, path.Join(mdevTypesDir, kind, "create"))
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+			return fmt.Errorf("%w; run the agent with CAP_DAC_OVERRIDE and /sys writable, as the systemd unit does", err)
 		}
 	}
 	return nil

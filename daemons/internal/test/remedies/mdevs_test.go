@@ -66,11 +66,13 @@ func (w *mdevWorld) reselect() {
 	w.reconfigure(w.selectCard(first))
 }
 
-func (w *mdevWorld) provider() testcloud.Provider {
+func (w *mdevWorld) provider() testcloud.Provider { return w.findProvider(w.host, first) }
+
+func (w *mdevWorld) findProvider(h *testcloud.Host, address string) testcloud.Provider {
 	if w.driver == nvidiaDriver {
-		return w.host.Provider(first)
+		return h.Provider(address)
 	}
-	return w.host.Provider(first + "_" + w.kind)
+	return h.Provider(address + "_" + w.kind)
 }
 
 // spawn returns a running server and its mediated device.
@@ -304,6 +306,22 @@ func TestMdevThatAnEarlierReleaseLeftDoesNotBlockAChangeOfType(t *testing.T) {
 		w.settle()
 		w.wantHealth(0)
 		w.useAllUnits(1)
+	})
+}
+
+func TestMdevOfAFormerTypeIsNamedIfTheAgentCannotRemoveIt(t *testing.T) {
+	runWithGenericDriver(t, quarter, func(w *mdevWorld) {
+		w.host.Mdevs.IsReadOnly.Store(true)
+		w.plantReleasedMdev()
+		w.changeType(whole)
+		w.settle()
+		mdev := w.host.Mdevs.List()[0]
+		w.wantHealth(3, "WARNING leftover_mdev", "mdevctl stop --uuid "+mdev, "1 problem on")
+
+		w.Must(w.host.Mdevs.Remove(mdev))
+		w.settle()
+		w.useAllUnits(1)
+		w.wantHealth(0)
 	})
 }
 
