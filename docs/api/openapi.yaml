@@ -430,7 +430,7 @@ paths:
         error can leave earlier ones bound. Nova is notified of a bind by the event `accelerator-request-bound`.
 
         Binding to an instance that already has ARQs returns 400. Binding an ARQ that is not `Initial` or `Unbound`
-        returns 500.
+        returns 500. So does unbinding a vGPU of `nvidia_gpu_driver` while a guest is defined with it; delete that ARQ instead.
       security: [{token: [], serviceToken: []}]
       requestBody: {$ref: "#/components/requestBodies/Patches"}
       responses: &patched
