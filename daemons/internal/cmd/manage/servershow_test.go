@@ -183,7 +183,7 @@ func TestLaterBindOfTheSameBuildDoesNotHideItsFailure(t *testing.T) {
 		c.Must(server.DeleteARQs())
 		c.wantInOrder("server show "+server.ID, "a later bind succeeded")
 		c.Nova.Update(server.ID, func(n *testcloud.NovaServer) { n.Status = "ERROR" })
-		c.wantOmitted(c.wantInOrder("server show "+server.ID, "its last bind failed", "remove the cause"), "succeeded")
+		c.wantOmitted(c.wantInOrder("server show "+server.ID, "its last bind failed", "Remove the cause"), "succeeded")
 		server.Delete()
 	})
 }
