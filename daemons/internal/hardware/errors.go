@@ -104,5 +104,5 @@ func (r Record) hasCounterDropped(f Function) bool {
 func (r Record) hasNewCounter(f Function, bootID string) bool {
 	former := r.Known[f.Address]
 	isOtherModel := f.IDs != "" && f.IDs != former.IDs
-	return former.BootID != bootID || isOtherModel || r.isLost(r.CardOf(f.Address))
+	return former.BootID != bootID || isOtherModel || r.IsLost(r.CardOf(f.Address))
 }

@@ -35,7 +35,7 @@ func (f *follower) describeAbsent(t *tracked) absentFacts {
 	expected := Address(t.match.Address)
 	isVacant := f.present[expected] == nil && f.next[expected] == nil
 	// The census precedes the inspection, which records the loss of a card that has only the devices of its virtual functions.
-	isLost := f.record.isLost(t.old.Address) || t.hasStoredVF
+	isLost := f.record.IsLost(t.old.Address) || t.hasStoredVF
 	return absentFacts{
 		awaitsOperator: f.awaitsOperator(t),
 		isKnownDrive:   t.isKnownDrive(),

@@ -123,7 +123,7 @@ func (f *follower) isUnclaimed(r Register, card *Registration) bool {
 // registerByAddress returns the registration of a function that no census has shown.
 func (f *follower) registerByAddress(a Address, ids string) Registration {
 	known, isKnown := f.record.Known[a]
-	r := Registration{Entry: Entry{Address: a, Parent: known.Parent}, WasAbsent: f.record.isLost(f.record.CardOf(a))}
+	r := Registration{Entry: Entry{Address: a, Parent: known.Parent}, WasAbsent: f.record.IsLost(f.record.CardOf(a))}
 	r.IDs = ids
 	e := f.present[a]
 	switch {

@@ -92,7 +92,7 @@ func (r Record) keepLinkHistory(known, bus map[Address]Function, bootID string) 
 		if isPresent {
 			history.BootID = bootID
 		}
-		if isPresent || r.isLost(a) {
+		if isPresent || r.IsLost(a) {
 			known[a] = history
 		}
 	}

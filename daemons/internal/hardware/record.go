@@ -139,7 +139,8 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 	return next
 }
 
-func (s Status) isLost(card Address) bool {
+// IsLost reports whether a card has left the PCI bus.
+func (s Status) IsLost(card Address) bool {
 	return slices.ContainsFunc(s.Lost, func(l Loss) bool { return l.Address == card })
 }
 
@@ -152,7 +153,7 @@ func (r Record) listChildren() map[Address][]Address {
 		}
 	}
 	maps.DeleteFunc(children, func(card Address, _ []Address) bool {
-		return !r.isLost(card) &&
+		return !r.IsLost(card) &&
 			!slices.ContainsFunc(r.Errors, func(e ErrorBurst) bool { return e.Address == card }) &&
 			!slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Address == card && f.Code == LinkDegraded })
 	})
@@ -210,7 +211,7 @@ func (r Record) findLosses(bus map[Address]Function, stored []reconcile.Device, 
 		}
 		for _, address := range ListOwnFunctions(d) {
 			card := r.CardOf(address)
-			isListed := hasDevice[card] || r.isLost(card)
+			isListed := hasDevice[card] || r.IsLost(card)
 			hasDevice[card] = true
 			if !isListed && r.hasLeft(card, bus) && !r.leftWithItsCard(d, card, bus) {
 				lost = append(lost, r.newLoss(d, address, now))

@@ -192,7 +192,7 @@ func (f RetirementFacts) isGone(a Address) bool {
 	if registered := f.Register.find(a); registered != nil && registered.WasAbsent {
 		return true
 	}
-	return f.Record.isLost(f.Record.CardOf(a))
+	return f.Record.IsLost(f.Record.CardOf(a))
 }
 
 // isUnreported reports whether the last report lacked a whole device, or called it faulty.
@@ -210,7 +210,7 @@ func (f RetirementFacts) isUnreported(d *reconcile.Device) bool {
 // hasProblem reports whether the status has anything about a function that a retirement would end.
 func (f RetirementFacts) hasProblem(a Address) bool {
 	hasErrors := slices.ContainsFunc(f.Record.Errors, func(e ErrorBurst) bool { return e.Address == a })
-	return hasErrors || f.Record.isLost(a) || f.Record.FindMismatch(a) != nil
+	return hasErrors || f.Record.IsLost(a) || f.Record.FindMismatch(a) != nil
 }
 
 // findDevice returns the device that has a function, or nil. It prefers a control path or a set to an attach handle.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/google/uuid"
 
@@ -115,8 +114,7 @@ func (s *session) resolveAddress(ctx context.Context, host, text string) (select
 	named := selection{Host: host, Address: &address, Record: record}
 	named.Devices = fleet.SelectDevicesAt(inventory.Devices, address, record.CardOf)
 	if len(named.Devices) == 0 {
-		isLost := slices.ContainsFunc(record.Lost, func(l hardware.Loss) bool { return l.Address == address })
-		return named, &noDeviceError{host: host, address: address, isLost: isLost}
+		return named, &noDeviceError{host: host, address: address, isLost: record.IsLost(address)}
 	}
 	return named, nil
 }

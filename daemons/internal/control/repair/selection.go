@@ -98,7 +98,7 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 	var addresses []hardware.Address
 	if o.Address != nil {
 		addresses = append(addresses, *o.Address)
-		facts.hasFailure = site.isLost(*o.Address) // its device may have been removed
+		facts.hasFailure = site.Hardware.IsLost(*o.Address) // its device may have been removed
 	}
 	for i := range site.Devices {
 		d := &site.Devices[i]

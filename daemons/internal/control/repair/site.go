@@ -89,10 +89,6 @@ func (s *site) hasLostHandle(a store.BindRecord) bool {
 	})
 }
 
-func (s *site) isLost(card hardware.Address) bool {
-	return slices.ContainsFunc(s.Hardware.Lost, func(l hardware.Loss) bool { return l.Address == card })
-}
-
 func (s *site) findLostCard(d *reconcile.Device) *hardware.Address {
 	for _, loss := range s.Hardware.Lost {
 		if s.includes(loss.Address, hardware.ListAddresses(d)) {
