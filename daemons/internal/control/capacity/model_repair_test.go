@@ -307,10 +307,10 @@ func TestRetiredDriveDisablesNoCardAtItsFormerAddress(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
 }
 
-// In these runs an outage fails the binds of three servers.
+// In these runs an outage of the agent fails the binds of three servers.
 func TestProblemOfFailedBindsEndsAnHourAfterTheLastFailure(t *testing.T) {
 	t.Parallel()
-	for name, seed := range map[string]uint64{"agent, hidden until the return to service": 200, "agent": 580, "Placement": 963} {
+	for name, seed := range map[string]uint64{"agent, hidden until the return to service": 200, "agent": 580} {
 		t.Run(name, func(t *testing.T) {
 			testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) {
 				m := newModel(c, seed)
@@ -321,6 +321,25 @@ func TestProblemOfFailedBindsEndsAnHourAfterTheLastFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestProblemOfFailedBindsEndsAnHourAfterAnOutageOfPlacement(t *testing.T) {
+	const seed = 1
+	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) {
+		m := newModel(c, seed)
+		m.host.AwaitQuietPeriod()
+		for range 3 {
+			m.PlacementAPI.SetFault(testcloud.Always(testcloud.Refuse))
+			m.bootGuestsAt(testcloud.Drive) // the bind of a drive must reserve it
+			m.endOutages()
+			m.Pass(3 * time.Minute)
+		}
+		m.repair()
+		m.checkRepaired()
+		if !m.hasAwaitedFailedBinds {
+			m.Errorf("%d failed binds caused no problem", m.failedBinds)
+		}
+	})
 }
 
 // Few seeds let a member of a held set die on a host without serial numbers.

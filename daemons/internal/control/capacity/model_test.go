@@ -239,11 +239,20 @@ func (m *model) changePlacementFault() {
 	m.PlacementAPI.SetFault(faults[m.random.IntN(len(faults))])
 }
 
-// bootGuests schedules up to two servers and then binds them at the same time.
+// bootGuests boots up to two servers on random devices.
 func (m *model) bootGuests() {
-	var scheduled []*guest
+	var addresses []string
 	for range 1 + m.random.IntN(2) {
-		g := &guest{Server: m.NewServer(), address: m.pickAddress(), hasAllocation: true}
+		addresses = append(addresses, m.pickAddress())
+	}
+	m.bootGuestsAt(addresses...)
+}
+
+// bootGuestsAt schedules a server to each device that has a free unit, and then binds them at the same time.
+func (m *model) bootGuestsAt(addresses ...string) {
+	var scheduled []*guest
+	for _, address := range addresses {
+		g := &guest{Server: m.NewServer(), address: address, hasAllocation: true}
 		if p := m.provider(g.address); p.Units().Free() > 0 {
 			m.Must(g.Allocate(p))
 			m.Profile(p.Units().Class)
