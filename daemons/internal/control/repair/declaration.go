@@ -94,9 +94,13 @@ func (s *site) listFaultyFunctions() (faulty []hardware.Address) {
 	return faulty
 }
 
+func (s *site) areOnOneCard(a, b hardware.Address) bool {
+	return s.cardOf(a).FirstFunction() == s.cardOf(b).FirstFunction()
+}
+
 // listDevicesOnCard returns the devices of all physical and virtual functions of the card that has an address.
 func (s *site) listDevicesOnCard(address hardware.Address) (devices []*reconcile.Device) {
-	isOnCard := func(a hardware.Address) bool { return s.cardOf(a).FirstFunction() == s.cardOf(address).FirstFunction() }
+	isOnCard := func(a hardware.Address) bool { return s.areOnOneCard(a, address) }
 	for i := range s.Devices {
 		if d := &s.Devices[i]; slices.ContainsFunc(hardware.ListAddresses(d), isOnCard) {
 			devices = append(devices, d)

@@ -212,3 +212,16 @@ func TestUnusableCardCanBeDeclaredNewWithoutBeingDisabled(t *testing.T) {
 		b.WantRestart(s, changedCard)
 	})
 }
+
+func TestNewCardWithoutACleanupCommandOnlyNeedsToBeEnabled(t *testing.T) {
+	scene.RunCards(t, "", scene.ListGPUs("1b slot=1"), func(b scene.Bay) {
+		s := b.BootStopped(b.At("1b"))
+		b.MustManage("device", "disable", "cn1", changedCard)
+		fitUsedCard(b)
+		enable := "device enable cn1 " + changedCard
+		wantReplaceError(b, enable, changedCard, "--with", changedCard)
+		scene.WantOutput(b.Cloud, enable, 0)
+		b.WantRestart(s, changedCard)
+		b.WantProblem()
+	})
+}

@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -46,4 +47,40 @@ func TestReplaceOfAFailedCardWithoutAServerSucceedsAndChangesNothing(t *testing.
 			})
 		})
 	}
+}
+
+func TestDeclarationOfAFreeCardNamesTheCommandThatCleansIt(t *testing.T) {
+	scene.RunCards(t, scene.CleanupKey, scene.ListGPUs("1b slot=1"), func(b scene.Bay) {
+		fitUsedCard(b) // gives the host its first boot ID
+		b.MustManage("device", "disable", "cn1", changedCard)
+		fitUsedCard(b, changedCard)
+		b.Pass(3 * time.Minute)
+		wantMemory(b, "", changedCard) // a boot needs no command
+
+		b.Host.Memory.Write(changedCard, scene.ForeignData) // a change between two scans
+		clean := "device clean cn1 " + changedCard
+		scene.WantOutput(b.Cloud, "device replace cn1 "+changedCard+" --with "+changedCard, 0, "\n  cyborg-manage "+clean+"\n")
+		scene.WantOutput(b.Cloud, clean, 0)
+		b.Pass(3 * time.Minute)
+		wantMemory(b, "", changedCard)
+	})
+}
+
+func TestDeclarationOfAFreePortIsRefusedWhileAnotherPortIsHeld(t *testing.T) {
+	const heldPort = "0000:1b:00.1"
+	port := scene.ListGPUs("1b slot=1")
+	scene.RunCards(t, scene.CleanupKey, port+strings.Replace(port, changedCard, heldPort, 1), func(b scene.Bay) {
+		b.Pass(5 * time.Minute) // for the first cleanups
+		s := b.BootStopped(b.Host.Provider(heldPort))
+		b.MustManage("device", "disable", "cn1", changedCard)
+		fitUsedCard(b, changedCard, heldPort)
+
+		advice := []string{"device disable cn1 " + heldPort, "device replace cn1 " + heldPort + " --with " + heldPort}
+		scene.WantOutput(b.Cloud, "device replace cn1 "+changedCard+" --with "+changedCard, 1, advice...)
+		for _, command := range advice {
+			scene.WantOutput(b.Cloud, command, 0)
+		}
+		wantMemory(b, "", changedCard, heldPort)
+		b.WantRestart(s, heldPort)
+	})
 }

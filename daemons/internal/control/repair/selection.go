@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -25,6 +26,7 @@ var (
 type selection struct {
 	open     []holding
 	repeated []store.Substitution
+	freeCard *hardware.Address // see [Replaced.FreeCard]
 }
 
 // selectionFacts describes what an order names.
@@ -129,6 +131,37 @@ func (s sources) selectHoldings(ctx context.Context, o ReplacementOrder) (select
 	}
 	if err != nil {
 		return selection{}, err
+	}
+	isUnheld := len(selected.open) == 0 && len(selected.repeated) == 0
+	if isUnheld && site.namesOwnCard(o) {
+		return site.selectFreeCard(*o.With)
+	}
+	return selected, nil
+}
+
+// namesOwnCard reports whether the new device of an order is on the card of a device that it replaces.
+func (s *site) namesOwnCard(o ReplacementOrder) bool {
+	isReplaced := func(d *reconcile.Device) bool { return slices.Contains(o.Devices, d.UUID) }
+	return o.With != nil && slices.ContainsFunc(s.listDevicesOnCard(*o.With), isReplaced)
+}
+
+// selectFreeCard answers the declaration of a function that no server holds. It refuses if a server holds another function of
+// the card, because a success would suggest that this server can start.
+func (s *site) selectFreeCard(address hardware.Address) (selected selection, err error) {
+	for _, d := range s.listDevicesOnCard(address) {
+		if !d.NeedsCleanup() || d.Type == arq.DeviceTypeNVMe {
+			continue
+		}
+		functions := hardware.ListAddresses(d)
+		if holdings := s.listHoldings(d); len(holdings) > 0 {
+			held := functions[slices.IndexFunc(functions, func(a hardware.Address) bool { return s.areOnOneCard(a, address) })]
+			return selection{}, fmt.Errorf("--with: no server holds the device, but server %s holds %s on the same card; "+
+				"to declare a new card without a serial number, run cyborg-manage device disable %s %[2]s, then cyborg-manage device replace %[3]s %[2]s --with %[2]s",
+				holdings[0].instance, held, s.State.Host)
+		}
+		if s.includes(address, functions) && s.findLostCard(d) == nil {
+			selected.freeCard = &address
+		}
 	}
 	return selected, nil
 }
