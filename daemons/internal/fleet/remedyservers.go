@@ -203,15 +203,14 @@ func (s site) describeStaleHost() Reason {
 	if len(steps) == 0 {
 		return r
 	}
-	steps[0].Text = "once it is switched off"
+	steps[0].Text = "once it is switched off and you have noted which servers were running"
 	// The openstack client asks for microversion 2.95 or later, in which an evacuated server stays stopped.
 	start := actOnServers(evacuated, "start").WithNote("for the servers that were running, once they are SHUTOFF on their new hosts")
 	forget := remedy.Manage("host", "forget", s.name).WithNote("once no server has its devices and you have deleted its compute service in Nova")
 	for i, way := range r.Ways {
 		if way.If == remedy.HostIsGone {
 			r.Ways[i].Steps = slices.Concat(steps, []remedy.Step{start, forget})
-			r.Ways[i].Warning = "its servers lose the data on their local disks, and " + way.Warning
-			r.Ways[i].ErasesDrivesOf = s.selectDriveOwners(evacuated)
+			r.Ways[i].Warning = "its servers lose their NVMe drives and local disks, which are not erased, and " + way.Warning
 		}
 	}
 	return newReason(r.Code, r.Detail, r.Ways)

@@ -70,13 +70,13 @@ func TestRemedySaysWhoseDrivesItErases(t *testing.T) {
 	})
 }
 
-func TestEvacuationNamesTheLostDrivesAndIsFollowedByAStart(t *testing.T) {
+func TestEvacuationWarnsOfUnerasedDrivesAndIsFollowedByAStart(t *testing.T) {
 	runWorld(t, func(w *world) {
 		w.addHost(testcloud.Drives(first))
 		s := w.bootOnFirst()
 		w.host.StopAgent()
 		w.Pass(15 * time.Minute)
-		w.wantHealthInOrder("erases the NVMe drives of server "+s.ID, "server evacuate "+s.ID)
+		w.wantHealthInOrder("which are not erased", "server evacuate "+s.ID)
 		w.wantHealthInOrder("server evacuate "+s.ID, "server start "+s.ID)
 		w.host.StartAgent()
 	})
