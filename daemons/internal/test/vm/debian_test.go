@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/vm/qemu"
 )
 
 // driveSpec describes an emulated NVMe drive.
@@ -55,14 +56,7 @@ func bootDebian(t *testing.T, drives ...driveSpec) *debian {
 func bootDebianWith(t *testing.T, hardware string, drives ...driveSpec) *debian {
 	t.Helper()
 	d := &debian{machine: newMachine(t), address: map[string]string{}}
-	system := os.Getenv("CYBORG_VM_DEBIAN")
-	args := append(strings.Fields(`-smp 1 -device intel-iommu -device virtio-net-pci,netdev=out,addr=2,romfile=
- -device virtio-blk-pci,drive=root,addr=3 -device virtio-blk-pci,drive=programs,addr=4`),
-		"-drive", "if=none,id=root,format=raw,snapshot=on,file="+filepath.Join(system, "root.img"),
-		"-drive", "if=none,id=programs,format=raw,readonly=on,file="+os.Getenv("CYBORG_VM_PROGRAMS"),
-		"-kernel", filepath.Join(system, "vmlinuz"), "-initrd", filepath.Join(system, "initrd"),
-		"-append", "console=ttyS0 rw quiet intel_iommu=on iommu=pt net.ifnames=0 mitigations=off no_timer_check nowatchdog norandmaps "+
-			"tsc=reliable nokaslr init_on_alloc=0 audit=0 cryptomgr.notests vfio_iommu_type1.allow_unsafe_interrupts=1")
+	args := qemu.DebianArgs(os.Getenv("CYBORG_VM_DEBIAN"), os.Getenv("CYBORG_VM_PROGRAMS"))
 	var filled []string
 	for i, drive := range append(slices.Clone(drives), driveSpec{serial: hostData, filled: true}) {
 		args = append(args, d.addDrive(fmt.Sprint("d", i), drive)...)
@@ -75,7 +69,7 @@ func bootDebianWith(t *testing.T, hardware string, drives ...driveSpec) *debian 
 	d.startQEMU(append(args, strings.Fields(hardware)...))
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("end of the agent's log:\n%s", tail(d.tryGet("/file?path="+agentLog), 12000))
+			t.Logf("end of the agent's log:\n%s", tail(d.qemu.TryGet("/file?path="+agentLog), 12000))
 		}
 	})
 	d.waitForSystem()
@@ -122,12 +116,7 @@ func (d *debian) addRootPort() []string {
 // sh runs a formatted bash script in the machine and returns its trimmed output. The test stops if a command fails.
 func (d *debian) sh(format string, args ...any) string {
 	d.t.Helper()
-	script := fmt.Sprintf(format, args...)
-	out, code := d.run("/bin/bash", "-e", "-O", "nullglob", "-c", script)
-	if code != 0 {
-		d.t.Fatalf("%s\nexit code %d: %s", script, code, out)
-	}
-	return strings.TrimSpace(out)
+	return d.qemu.Shell(d.t, fmt.Sprintf(format, args...))
 }
 
 // waitForSystem waits until the storage services run and all drives are probed.
@@ -149,9 +138,7 @@ func (d *debian) settle() {
 // cutPower resets the machine without stopping services or flushing the page cache, and waits for the next boot.
 func (d *debian) cutPower() {
 	d.t.Helper()
-	previous := d.read(bootIDFile)
-	d.sh("(sleep 2; echo b >/proc/sysrq-trigger) &>/dev/null &")
-	d.waitForBoot(previous)
+	d.qemu.CutPower(d.t)
 	d.waitForSystem()
 }
 

@@ -98,7 +98,7 @@ func TestVMBrokenCards(t *testing.T) {
 	}
 	send("device_del unplugged")
 	testutil.Eventually(t, waitLimit, "the kernel to remove the card", func() bool {
-		return !strings.Contains(m.tryGet("/file?path="+sysfsPath(unplugged, "vendor")), "0x8086")
+		return !strings.Contains(m.qemu.TryGet("/file?path="+sysfsPath(unplugged, "vendor")), "0x8086")
 	})
 	want := []string{"card_lost " + unplugged}
 	for _, address := range []string{sharedPort, "0000:01:00.0", "0000:02:00.0", "0000:03:00.0", "0000:04:00.0", behindSwitch} {

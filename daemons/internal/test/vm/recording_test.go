@@ -16,6 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 	"github.com/go-cyborg/cyborg/daemons/internal/hostrecord/hostrecordtest"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/vm/qemu"
 )
 
 // The identifiers of the namespace of virtualCard.
@@ -95,7 +96,7 @@ func listIdentifiers(t *testing.T, m *machine, h *explain.Host) []string {
 	}
 	identifiers := []string{namespaceUUID, namespaceEUI64, secret, bus.Host, "nqn.2019-08.org.qemu"}
 	for _, name := range []string{
-		bootIDFile, "/sys/class/net/eth0/address", "/sys/class/net/eth1/address", "/sys/class/net/eth2/address", "/sys/class/net/eth3/address",
+		qemu.BootIDFile, "/sys/class/net/eth0/address", "/sys/class/net/eth1/address", "/sys/class/net/eth2/address", "/sys/class/net/eth3/address",
 	} {
 		identifiers = append(identifiers, strings.TrimSpace(m.read(name)))
 	}
