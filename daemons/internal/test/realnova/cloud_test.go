@@ -58,7 +58,9 @@ type deployment struct {
 	proxy       *cyborgProxy
 	ledger      *ledger
 	neutron     neutron
-	cn1, cn2    *host
+	cn1, cn2    *host // nil in a chain
+
+	transportURL, glanceURL string
 
 	nova     novaRelease
 	novaPort int
@@ -83,7 +85,27 @@ type mainFunc = func(context.Context, service.Invocation) int
 
 type object = map[string]any
 
+// newCloud starts a control plane and two simulated hosts.
 func newCloud(t *testing.T, startNeutron func(cloud) neutron) cloud {
+	c := prepareCloud(t)
+	c.cn1, c.cn2 = c.newHost("cn1"), c.newHost("cn2")
+	c.computeLauncher = c.startLauncher("compute")
+	c.startControlPlane(startNeutron, nil)
+	c.waitForLauncher(c.computeLauncher)
+	c.expectDefaultConcurrency()
+	for _, h := range c.hosts() {
+		c.startCompute(h)
+		c.mapHost(h.name)
+		c.startAgent(h)
+	}
+	c.createProfiles()
+	c.createFlavors(flavors)
+	c.eventuallyWithin(longTimeout, "all devices are schedulable", c.compareAll)
+	return c
+}
+
+// prepareCloud returns a cloud in which only Keystone and Placement run.
+func prepareCloud(t *testing.T) cloud {
 	// A signal fails the current wait, so that the cleanups stop the Python services.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
@@ -98,33 +120,30 @@ func newCloud(t *testing.T, startNeutron func(cloud) neutron) cloud {
 	testutil.Must(c.T, os.CopyFS(c.File(""), os.DirFS("testdata")))
 	c.db = c.MySQL(c.Name + "_cyborg")
 	c.proxy = c.newCyborgProxy()
-	c.cn1, c.cn2 = c.newHost("cn1"), c.newHost("cn2")
+	c.transportURL = "rabbit://guest:guest@127.0.0.1:5672/" + c.Name
+	return c
+}
+
+// startControlPlane starts the remaining services, except those of compute hosts. Glance serves imageData for every image.
+func (c cloud) startControlPlane(startNeutron func(cloud) neutron, imageData []byte) {
 	c.projects[admin] = c.FindProject(admin)
 	c.AddUser("neutron", c.FindProject("service"), "service", "admin")
 	c.neutron = startNeutron(c)
 	c.AddService("network", c.neutron.url)
-	glanceURL := c.startStub("v2", answerAsGlance)
-	c.AddService("image", glanceURL)
-	c.configureNova(glanceURL)
+	c.glanceURL = c.startGlanceStub(imageData)
+	c.AddService("image", c.glanceURL)
+	c.configureNova()
 	c.controlLauncher = c.startLauncher("scheduler")
-	c.computeLauncher = c.startLauncher("compute")
 	for _, user := range []string{alice, bob} {
 		c.projects[user] = c.AddProject(user)
 		c.AddUser(user, c.projects[user], "member")
 	}
-	c.Append("cyborg.conf", "[DEFAULT]\nhost = controller\n[upgrade_levels]\nagent = 1.1\n")
+	c.Append("cyborg.conf", "[DEFAULT]\nhost = controller\ntransport_url = "+c.transportURL+"\n[upgrade_levels]\nagent = 1.1\n")
 	c.Append("cyborg.conf", fmt.Sprintf("[conductor]\nsweep_interval = %d\n", sweepSeconds))
 	c.mustRun(runDBSync, "cyborg.conf", "upgrade")
 	c.startConductor("")
 	c.startAPI("")
 	c.startNova()
-	for _, h := range c.hosts() {
-		c.startAgent(h)
-	}
-	c.createProfiles()
-	c.createFlavors()
-	c.eventuallyWithin(longTimeout, "all devices are schedulable", c.compareAll)
-	return c
 }
 
 func loopbackURL(port int) string { return fmt.Sprintf("http://127.0.0.1:%d", port) }

@@ -13,7 +13,7 @@ func testPCIDevicesExample(c cloud) {
 		VALUES (?, UUID(), '0000:3b:00.0', '10de', '2236', 'type-PCI', 'label', 'available', '{}', 0)`, node[0])
 	defer c.query(`DELETE FROM $nova.pci_devices`)
 	output, err := exec.CommandContext(c.T.Context(), "go", "run", "github.com/go-cyborg/cyborg/examples/nova-pci-devices",
-		"-url", c.transportURL(), "-node", node[1]).CombinedOutput()
+		"-url", c.transportURL, "-node", node[1]).CombinedOutput()
 	if want := "0000:3b:00.0 10de:2236 available -\n"; err != nil || string(output) != want {
 		c.T.Errorf("got %q, %v; want %q", output, err, want)
 	}

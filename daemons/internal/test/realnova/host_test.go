@@ -64,7 +64,13 @@ func (c cloud) newHost(name string) *host {
 	return h
 }
 
-func (c cloud) hosts() []*host { return []*host{c.cn1, c.cn2} }
+// hosts returns the simulated hosts.
+func (c cloud) hosts() []*host {
+	if c.cn1 == nil {
+		return nil
+	}
+	return []*host{c.cn1, c.cn2}
+}
 
 func (c cloud) otherHost(h *host) *host {
 	if h == c.cn1 {

@@ -58,7 +58,7 @@ mechanism_drivers = sriovnicswitch
 extension_drivers = %[5]s
 [ml2_type_vlan]
 network_vlan_ranges = physnet1:100:109
-`, c.transportURL(), c.Dir, int(agentDownTime.Seconds()), c.DatabaseURL("neutron"), extensionDrivers)
+`, c.transportURL, c.Dir, int(agentDownTime.Seconds()), c.DatabaseURL("neutron"), extensionDrivers)
 	return c.Write(name+".conf", config+c.Auth("keystone_authtoken", "neutron")+c.Auth("nova", "neutron"))
 }
 

@@ -29,7 +29,7 @@ type neutronStub struct {
 
 func startNeutronStub(c cloud) neutron {
 	stub := &neutronStub{ports: map[string]object{}, defaultProject: c.projects[admin]}
-	return neutron{url: c.startStub("v2.0", stub.answer), networkID: networkID}
+	return neutron{url: c.startStub(newJSONHandler("v2.0", stub.answer)), networkID: networkID}
 }
 
 // addPort returns the ID of a new port with the given fields. The caller holds the lock.

@@ -27,7 +27,7 @@ func testRecreatedService(c cloud) {
 	testutil.Must(c.T, compareLists("inventories of the deleted host", c.inventories("name LIKE 'cn2%'"), nil))
 	testutil.Must(c.T, os.Remove(c.File(h.name+"/compute_id")))
 	c.startCompute(h)
-	c.mapHost(h)
+	c.mapHost(h.name)
 	c.startAgent(h)
 	c.eventually("the providers are back", func() error {
 		return errors.Join(compareLists("inventories", c.inventories("total > 0"), before),

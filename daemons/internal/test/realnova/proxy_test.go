@@ -55,6 +55,7 @@ func (c cloud) waitForFault(f *fault) {
 
 // cyborgProxy sits between Nova and cyborg-api and records Nova's calls.
 type cyborgProxy struct {
+	url        string
 	fault      atomic.Pointer[fault]
 	usesPython atomic.Bool // Nova's calls go to the API of Python Cyborg
 
@@ -88,7 +89,8 @@ func (c cloud) newCyborgProxy() *cyborgProxy {
 		}
 	}))
 	c.T.Cleanup(listener.Close)
-	c.SetEndpoint("accelerator", listener.URL+"/v2")
+	p.url = listener.URL
+	c.SetEndpoint("accelerator", p.url+"/v2")
 	return p
 }
 

@@ -158,6 +158,11 @@ func (c cloud) postToCyborg(path string, body any) {
 }
 
 func (c cloud) createProfiles() {
+	c.createFlavorProfiles(flavors)
+	c.createPortProfiles()
+}
+
+func (c cloud) createFlavorProfiles(flavors map[string][]string) {
 	for name, classes := range flavors {
 		var groups []object
 		amount := 1
@@ -178,10 +183,9 @@ func (c cloud) createProfiles() {
 			c.postToCyborg("/device_profiles", []object{{"name": name, "groups": groups}})
 		}
 	}
-	c.createPortProfiles()
 }
 
-func (c cloud) createFlavors() {
+func (c cloud) createFlavors(flavors map[string][]string) {
 	for name, classes := range flavors {
 		c.mustCallNova(admin, http.MethodPost, "/flavors", object{"flavor": object{"id": name, "name": name, "ram": 64, "vcpus": 1, "disk": 1}})
 		if len(classes) == 0 {

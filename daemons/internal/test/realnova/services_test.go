@@ -16,10 +16,8 @@ import (
 	"github.com/google/uuid"
 )
 
-func (c cloud) transportURL() string { return "rabbit://guest:guest@127.0.0.1:5672/" + c.Name }
-
 // configureNova creates Nova's databases and completes nova.conf.
-func (c cloud) configureNova(glanceURL string) {
+func (c cloud) configureNova() {
 	for _, name := range []string{"nova_api", "nova", "nova_cell0"} {
 		c.CreateDatabase(name)
 	}
@@ -36,14 +34,14 @@ connection = %[4]s
 endpoint_override = %[5]s
 [neutron]
 endpoint_override = %[6]s
-`, c.transportURL(), c.Dir, c.DatabaseURL("nova_api"), c.DatabaseURL("nova"), glanceURL, c.neutron.url))
+`, c.transportURL, c.Dir, c.DatabaseURL("nova_api"), c.DatabaseURL("nova"), c.glanceURL, c.neutron.url))
 	c.Append("nova.conf", c.Auth("neutron", "neutron"))
 	for _, section := range []string{"keystone_authtoken", "placement", "service_user"} {
 		c.Append("nova.conf", c.Auth(section, "nova"))
 	}
 }
 
-// startNova creates Nova's schemas and starts all its services.
+// startNova creates Nova's schemas and starts its API, conductor and scheduler.
 func (c cloud) startNova() {
 	c.waitForLauncher(c.controlLauncher)
 	schemas := map[string]string{"nova_api": "api_db sync", "nova": "db sync --local_cell", "nova_cell0": "db sync --local_cell"}
@@ -59,23 +57,17 @@ func (c cloud) startNova() {
 	// These are the rows of "nova-manage cell_v2 map_cell0" and "create_cell".
 	c.query(`INSERT INTO $nova_api.cell_mappings (uuid, name, transport_url, database_connection, disabled)
 		VALUES (?, 'cell0', 'none:///', ?, 0), (?, 'cell1', ?, ?, 0)`,
-		uuid.Nil.String(), c.DatabaseURL("nova_cell0"), uuid.NewString(), c.transportURL(), c.DatabaseURL("nova"))
+		uuid.Nil.String(), c.DatabaseURL("nova_cell0"), uuid.NewString(), c.transportURL, c.DatabaseURL("nova"))
 	for _, program := range []string{"conductor", "scheduler"} {
 		c.launch(novaProcess{Name: program, Program: program}, "")
 	}
 	c.startNovaAPI("")
-	c.waitForLauncher(c.computeLauncher)
-	c.expectDefaultConcurrency()
-	for _, h := range c.hosts() {
-		c.startCompute(h)
-		c.mapHost(h)
-	}
 }
 
 // mapHost writes the row of "nova-manage cell_v2 discover_hosts".
-func (c cloud) mapHost(h *host) {
+func (c cloud) mapHost(name string) {
 	c.query(`INSERT INTO $nova_api.host_mappings (cell_id, host)
-		SELECT id, ? FROM $nova_api.cell_mappings WHERE name = 'cell1'`, h.name)
+		SELECT id, ? FROM $nova_api.cell_mappings WHERE name = 'cell1'`, name)
 }
 
 func (c cloud) startNovaAPI(extraConfig string) {
@@ -102,9 +94,19 @@ func (c cloud) readLogTail(name string) string {
 	return string(text[max(0, len(text)-3000):])
 }
 
-// startStub serves one version of an API and returns its URL. If answer returns nil, the response is an empty list.
-func (c cloud) startStub(version string, answer func(*http.Request) object) string {
+// startStub serves an API and returns its URL.
+func (c cloud) startStub(api http.Handler) string {
 	stub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Openstack-Request-Id", "req-"+uuid.NewString())
+		api.ServeHTTP(w, r)
+	}))
+	c.T.Cleanup(stub.Close)
+	return stub.URL
+}
+
+// newJSONHandler serves one version of an API. If answer returns nil, the response is an empty list.
+func newJSONHandler(version string, answer func(*http.Request) object) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := answer(r)
 		switch {
 		case r.URL.Path == "/":
@@ -114,11 +116,19 @@ func (c cloud) startStub(version string, answer func(*http.Request) object) stri
 			response = object{strings.ReplaceAll(path.Base(r.URL.Path), "-", "_"): []string{}}
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("X-Openstack-Request-Id", "req-"+uuid.NewString())
 		json.NewEncoder(w).Encode(response)
-	}))
-	c.T.Cleanup(stub.Close)
-	return stub.URL
+	})
+}
+
+func (c cloud) startGlanceStub(imageData []byte) string {
+	api := http.NewServeMux()
+	api.Handle("/", newJSONHandler("v2", answerAsGlance))
+	api.HandleFunc("GET /v2/images/{id}/file", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Header().Set("Content-Length", strconv.Itoa(len(imageData)))
+		w.Write(imageData)
+	})
+	return c.startStub(api)
 }
 
 // answerAsGlance has every image.
