@@ -105,13 +105,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return b.describeLeftovers()
 	case reconcile.CauseEraseFailed:
 		b.State = StateError
-		r.Detail = "the erase failed"
+		r.Detail = b.describeEraseFailure()
 		r.Ways = b.findOwnSite().adviseOnFailedCleanup()
-		if failure := b.EraseWaits[b.UUID]; failure != "" && b.Type != arq.DeviceTypeNVMe {
-			r.Detail = "the cleanup failed: " + failure
-		} else if failure != "" {
-			r.Detail = "the erase failed: " + failure
-		}
 	case reconcile.CauseErasePending, reconcile.CauseErasing:
 		return b.describeErase(cause.Code)
 	case reconcile.CauseOperation, reconcile.CauseOperationUnknown:
@@ -147,6 +142,17 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		r.Detail = "see the manual"
 	}
 	return newReason(r.Code, r.Detail, r.Ways)
+}
+
+func (b *deviceBuilder) describeEraseFailure() string {
+	switch failure := b.EraseWaits[b.UUID]; {
+	case failure == "":
+		return "the erase failed"
+	case b.Type == arq.DeviceTypeNVMe:
+		return "the erase failed: " + failure
+	default:
+		return "the cleanup failed: " + failure
+	}
 }
 
 // isRetrying reports whether the agent is running a failed cleanup again by itself.
