@@ -21,10 +21,10 @@ TAGS := integration,packages,vmguest
 SLOW_TESTS := control/instances control/repair test/nvmecleanup test/remedies cmd/manage
 # The targets that make release-check runs. .ci/run and the scheduled workflow read the list with make release-parts.
 RELEASE_PARTS := test demo format vet cross lint python-lint workflow-lint site compat seeded invariants race vectors consumers \
-	integration mysql interop cluster vm kubernetes packages reproducible vulncheck
+	integration mysql interop cluster vm chain kubernetes packages reproducible vulncheck
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample site test quick seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm kubernetes clean
+.PHONY: help demo sample site test quick seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm chain kubernetes clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -129,11 +129,14 @@ cluster: ## Test on Galera and RabbitMQ clusters while nodes fail (root, microma
 vm: ## Test VFIO binding, managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=regexp selects tests.
 	@.ci/vm
 
+chain: ## Test servers through real Nova, libvirt and Linux on a compute host in QEMU (debootstrap, root).
+	@.ci/chain
+
 kubernetes: ## Test the example DRA driver against a real Kubernetes control plane (micromamba).
 	@.ci/kubernetes
 
 release-check: ## Run everything at full length. PARTS="NAME..." runs only some parts.
-	$(MAKE) --keep-going --jobs=1 SHORT= RUN= $(or $(PARTS),$(RELEASE_PARTS))
+	$(MAKE) --keep-going --jobs=1 SHORT= RUN= NOVA= ADDON= $(or $(PARTS),$(RELEASE_PARTS))
 
 release-parts: ## List the parts of release-check.
 	@echo $(RELEASE_PARTS)

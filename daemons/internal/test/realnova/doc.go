@@ -10,4 +10,7 @@
 // with its expectations, and must leave every device free. "make interop" runs them all. To run one case in the environment
 // that .ci/interop sets up, pass go test a pattern such as "-run InteropNova/FailedEvacuation/SpawnFails".
 // The test flag -logs saves the logs of all services, and -seed selects another random sequence.
+//
+// TestWholeChain, which "make chain" runs, has the same control plane. Its only compute host is emulated by QEMU, and runs
+// real nova-compute, libvirt and guests.
 package realnova
