@@ -12,6 +12,7 @@ var laterFlags = map[string]map[string]int{
 	"cyborg-agent nvme adopt":               {"dry-run": 6},
 	"cyborg-agent nvme erase":               {"dry-run": 6},
 	"cyborg-agent nvme force-available":     {"dry-run": 6},
+	"cyborg-agent record":                   {"sysfs": 8},
 	"cyborg-conductor forget-host":          {"output": 3, "dry-run": 6, "reason": 6},
 	"cyborg-conductor nvme force-available": {"dry-run": 6, "reason": 6},
 	"cyborg-conductor nvme retry":           {"dry-run": 6, "reason": 6},
@@ -31,6 +32,7 @@ var laterFlags = map[string]map[string]int{
 	"cyborg-manage operation release":       {"dry-run": 6},
 	"cyborg-manage provider sync":           {"dry-run": 6},
 	"cyborg-standalone serve":               {"demo": 3, "state-dir": 3, "sysfs": 3}, // the last two could not be abbreviated before
+	"cyborg-status upgrade check":           {"sysfs": 8},
 }
 
 // markLaterFlags returns a copy of a command's flags with FlagSince set from laterFlags.
