@@ -116,6 +116,8 @@ var dashboardPages = []string{
 func describeManage(t *testing.T) any {
 	programs(t)
 	c := createCloud(t)
+	// A periodic job adds problems to the history, which device show prints.
+	c.waitForRow(t, "SELECT 1 FROM go_cyborg_events WHERE kind = 'problem_started' AND code = 'erase_failed' AND address = ?", failedDrive)
 	c.must(t, http.StatusCreated, http.MethodPost, "/v2/device_profiles", []any{map[string]any{
 		"name": "typo", "groups": []any{map[string]any{"resources:PGPU": "1", "trait:CUSTOM_TYPO": "required"}},
 	}})
