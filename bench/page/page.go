@@ -20,7 +20,7 @@ func assemble(bench, results fs.FS) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded, err := fs.ReadFile(bench, "recorded.md")
+	testRuns, err := fs.ReadFile(bench, "test-runs.md")
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func assemble(bench, results fs.FS) (map[string]string, error) {
 		sections = append(sections, p.body+"\n"+formatOtherTargets(p))
 		maps.Copy(files, p.charts)
 	}
-	files["benchmarks.md"] = strings.Join(append(sections, formatRuns(parts), string(recorded)), "\n")
+	files["benchmarks.md"] = strings.Join(append(sections, formatRuns(parts), string(testRuns)), "\n")
 	return files, nil
 }
 

@@ -20,7 +20,7 @@ var bursts = flag.Int("bursts", 3, "bursts of simultaneous creates for each sett
 // schedulerNames are the scheduler processes of a cloud with three controllers.
 var schedulerNames = []string{"scheduler", "scheduler-2", "scheduler-3"}
 
-// schedulerSetting is a row of the first table in docs/contributor/scheduling.md.
+// schedulerSetting is a row of the table "Simultaneous creates" in docs/benchmarks.md.
 type schedulerSetting struct {
 	name       string
 	schedulers int
