@@ -46,7 +46,7 @@ func TestMainTables(t *testing.T) {
 	}
 }
 
-func TestDefaultOutputFitsOneScreenAndMatchesTheReadme(t *testing.T) {
+func TestDefaultOutputFitsOneScreenAndMatchesTheManual(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	if code := Main(t.Context(), nil, &stdout, &stderr); code != 0 {
@@ -61,12 +61,12 @@ func TestDefaultOutputFitsOneScreenAndMatchesTheReadme(t *testing.T) {
 			t.Errorf("%q has %d columns, want at most 80", row, len(row))
 		}
 	}
-	readme, err := os.ReadFile("../../../../../README.md")
+	page, err := os.ReadFile("../../../../../docs/contributor/running.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := "$ make demo\n" + stdout.String() + "```"; !strings.Contains(string(readme), want) {
-		t.Errorf("README.md lacks this sample:\n%s", want)
+	if want := "$ make demo\n" + stdout.String() + "```"; !strings.Contains(string(page), want) {
+		t.Errorf("running.md lacks this sample:\n%s", want)
 	}
 }
 
@@ -79,21 +79,6 @@ func TestStoryShowsAFailedStepInPlaceOfItsText(t *testing.T) {
 	}
 	if want := "4. Erase\n   FAIL nvme: permission denied\n"; out.String() != want {
 		t.Errorf("the story is %q, want %q", out.String(), want)
-	}
-}
-
-// The page must show each step exactly as the command prints it.
-func TestDocsShowEveryStep(t *testing.T) {
-	t.Parallel()
-	const page = "docs/contributor/running.md"
-	text, err := os.ReadFile(filepath.Join("../../../../..", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range allSteps() {
-		if n := strings.Count(string(text), "ok    "+s.name+": "+s.title+"\n"); n != 1 {
-			t.Errorf("%s shows %s %d times, want it once", page, s.name, n)
-		}
 	}
 }
 
