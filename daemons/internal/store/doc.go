@@ -14,7 +14,7 @@
 //   - A site is the PCI function at which an event of the history has happened, with its card and its device at that time.
 //   - A stay is a time during which one card was in one place.
 //
-// In the files machine*.go, a claim, a rival and a dispute concern the machines that use one host name, as package hardware
+// In the files host_machine*.go, a claim, a rival and a dispute concern the machines that use one host name, as package hardware
 // defines them.
 //
 // # Opening
@@ -39,10 +39,10 @@
 // wait only for the database and are not exposed to callers.
 //
 // The server ends the transaction of a client that has gone silent, and limits each wait for a lock; see lockLimits.
-// A schema change waits for a lock only briefly, and then retries; see schemalock.go.
+// A schema change waits for a lock only briefly, and then retries; see schema_lock.go.
 // Sessions hold only state that poolers and proxies preserve.
 //
-// Every lock changes a row on Galera, so that it also holds across nodes; see lock.go.
+// Every lock changes a row on Galera, so that it also holds across nodes; see db_lock.go.
 //
 // A transaction is retried after a deadlock, a serialization failure, a lock timeout or a lost connection, even if
 // COMMIT reports it (Galera). A silent server counts as lost after [Config.ResponseTimeout]. If a COMMIT was not

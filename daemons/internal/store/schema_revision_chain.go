@@ -52,7 +52,7 @@ var initialTables = []ddl{
 	addIndex("attributes", "attributes_deployable_id_idx", "deployable_id"),
 }
 
-// quotaTables are unused in Python Cyborg. See lease.go for this package's use of them.
+// quotaTables are unused in Python Cyborg. See operation_lease.go for this package's use of them.
 var quotaTables = []ddl{
 	table("quota_usages", "", "project_id VARCHAR(255)", "user_id VARCHAR(255)", "resource VARCHAR(255) NOT NULL",
 		"in_use INTEGER NOT NULL", "reserved INTEGER NOT NULL", "until_refresh INTEGER"),

@@ -12,7 +12,7 @@ import (
 // BindRecord says that an ARQ was bound to an attach handle. It outlives the ARQ, because Nova deletes the ARQs of
 // a server before it knows whether an evacuation will succeed.
 //
-// Without the extension tables only the last bind of each NVMe drive is kept, without its project; see lease.go.
+// Without the extension tables only the last bind of each NVMe drive is kept, without its project; see operation_lease.go.
 type BindRecord struct {
 	ID           int64  `db:"id"` // ascending in bind order
 	InstanceUUID string `db:"instance_uuid"`

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 )
 
-// This file reads the evidence of rivals, and rivalevidence.go decides on it.
+// This file reads the evidence of rivals, and repair_rival_evidence.go decides on it.
 
 // Rival is an instance that seems to have received the device of another's ARQ. Such an ARQ usually comes from a restored database.
 type Rival struct {

@@ -157,7 +157,7 @@ func TestRowsAreLockedOnlyThroughLockHelpers(t *testing.T) {
 		t.Fatalf("no source files: %v", err)
 	}
 	for _, file := range files {
-		if file == "lock.go" || file == "dialect.go" || strings.HasSuffix(file, "_test.go") {
+		if file == "db_lock.go" || file == "db_dialect.go" || strings.HasSuffix(file, "_test.go") {
 			continue
 		}
 		source, err := os.ReadFile(file)
@@ -165,7 +165,7 @@ func TestRowsAreLockedOnlyThroughLockHelpers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(string(source), "forUpdate") || strings.Contains(string(source), "FOR UPDATE") {
-			t.Errorf("%s uses FOR UPDATE, which does not cross Galera nodes; use the functions of lock.go", file)
+			t.Errorf("%s uses FOR UPDATE, which does not cross Galera nodes; use the functions of db_lock.go", file)
 		}
 	}
 }
