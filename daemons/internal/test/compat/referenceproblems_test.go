@@ -29,10 +29,10 @@ func TestEveryProblemHasAProcedure(t *testing.T) {
 	section := regexp.MustCompile(`^[\w/-]+\.md#[\w-]+$`)
 	for _, kind := range fleet.ListKinds() {
 		if !section.MatchString(kind.Procedure) {
-			t.Errorf("kindtable.go: the Procedure of %s is %q, want PAGE.md#HEADING, relative to docs/operator", kind.Code, kind.Procedure)
+			t.Errorf("problem_kindtable.go: the Procedure of %s is %q, want PAGE.md#HEADING, relative to docs/operator", kind.Code, kind.Procedure)
 		}
 		if kind.DriveProcedure != "" && !section.MatchString(kind.DriveProcedure) {
-			t.Errorf("kindtable.go: the DriveProcedure of %s is %q, want PAGE.md#HEADING", kind.Code, kind.DriveProcedure)
+			t.Errorf("problem_kindtable.go: the DriveProcedure of %s is %q, want PAGE.md#HEADING", kind.Code, kind.DriveProcedure)
 		}
 	}
 }

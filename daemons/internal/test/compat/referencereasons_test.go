@@ -126,7 +126,7 @@ func TestReferenceHasOneSectionForEachCauseOfAnUnschedulableUnit(t *testing.T) {
 	page := renderProblems() + renderReasons()
 	for _, cause := range causes {
 		if n := strings.Count(page, "\n### `"+cause[1]+"`\n"); n != 1 {
-			t.Errorf("findings.md has %d sections for %s, want one from kindtable.go or unitReasons", n, cause[1])
+			t.Errorf("findings.md has %d sections for %s, want one from problem_kindtable.go or unitReasons", n, cause[1])
 		}
 	}
 }

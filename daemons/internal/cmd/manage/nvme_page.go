@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/erasure"
 )
 
-//go:embed page.html
+//go:embed nvme_page.html
 var pageTemplate string
 
 // writeHTMLPages writes one self-contained HTML document with a page break after each page.
