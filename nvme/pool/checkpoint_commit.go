@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 )
 
-// change is one transition of a drive's checkpoint. All changes are defined in changes.go and attemptchanges.go, and no
-// other code modifies a checkpoint once it is loaded.
+// change is one transition of a drive's checkpoint. All changes are defined in checkpoint_changes.go and
+// checkpoint_changes_attempt.go, and no other code modifies a checkpoint once it is loaded.
 type change struct {
 	name  string // for the log
 	apply func(*checkpoint)

@@ -20,7 +20,7 @@ func TestOnlyCommitSavesACheckpoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if file != "commit.go" && !strings.HasSuffix(file, "_test.go") && bytes.Contains(source, []byte(".save(")) {
+		if file != "checkpoint_commit.go" && !strings.HasSuffix(file, "_test.go") && bytes.Contains(source, []byte(".save(")) {
 			t.Errorf("%s saves a checkpoint; define a change and call Manager.commit", file)
 		}
 	}
