@@ -49,3 +49,12 @@
 //
 // Structures and numbers follow the NVM Express Base and NVM Command Set specifications and linux/nvme_ioctl.h.
 package nvme
+
+// A file's name begins with its subject:
+//
+//   - command, transport: NVMe commands, their results and the interfaces that send them.
+//   - plan: the choice of an erase method.
+//   - erase: running, resuming and recording an erase.
+//   - verify: checking that data is gone or that a drive is blank.
+//   - fingerprint, health: a drive's changes and its health.
+//   - state: the states of a drive between owners.

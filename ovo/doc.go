@@ -102,3 +102,15 @@
 // Objects do not store a context; methods take one. There is no global registry, and all remote calls go through an
 // Indirection.
 package ovo
+
+// A file's name begins with its subject:
+//
+//   - cell: the fields of an object and their memory layout.
+//   - object: objects, lists and access to fields by name.
+//   - class, definition, registry: classes declared as structs or as data, and their registration.
+//   - type: Python's field types.
+//   - value: Python's values, with their equality, literals and repr.
+//   - encode, decode, codec, serializer: the wire format.
+//   - encoding: support for package encoding/json.
+//   - backlevel, version: version numbers and conversion to older versions.
+//   - method, argcodec: remotable methods and their arguments.

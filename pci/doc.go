@@ -53,3 +53,13 @@
 // compare them without parsing. Managed mode, exclusion, the class guard and strict validation follow the specification
 // "Support VFIO variant driver managed mode in Cyborg" (2027.1).
 package pci
+
+// A file's name begins with its subject:
+//
+//   - address, device: PCI addresses and functions.
+//   - option, spec, exclude: parsing device_spec and exclude_list.
+//   - selector, set: selecting functions and grouping them into sets.
+//   - warning: warnings about rules and selected functions.
+//   - report: what the generic PCI driver reports.
+//   - topology: related functions and their conflicts.
+//   - reidentify: recognizing functions whose addresses have changed.

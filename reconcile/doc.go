@@ -73,3 +73,15 @@
 // only and has ended them when it returns. Identities, provider names and uuids
 // are those of Cyborg 17.0.0.
 package reconcile
+
+// A file's name begins with its subject:
+//
+//   - inventory: reported and stored devices, and their identities.
+//   - diff: the comparison that produces a plan.
+//   - plan: plans, their steps and their effect on rows.
+//   - apply: writing a plan to the store and to Placement.
+//   - runner, interfaces: the processing of a whole report, and its dependencies.
+//   - provider: provider trees, and what is published or withheld.
+//   - assess: which units are schedulable, and why others are not.
+//   - managed: the managed mode of attach handles.
+//   - problem: the problems of a report and their logging.

@@ -49,3 +49,16 @@
 // The package does not prepare a drive for its owner. It binds a drive to the nvme driver when it must send commands, and
 // afterwards restores the driver that the drive had while it was free.
 package pool
+
+// A file's name begins with its subject:
+//
+//   - pool, manager: the two entry points, and the manager's jobs and status.
+//   - discover: selecting, inspecting and admitting drives.
+//   - reconcile: the pass that decides what each drive needs.
+//   - erase: one erase attempt.
+//   - identity: recognizing drives that have moved or been replaced.
+//   - custody: whose data a drive holds.
+//   - host: the host's drivers and its own use of a drive.
+//   - ledger: the Ledger interface and its implementation in a file.
+//   - checkpoint: a drive's saved state and the state directory.
+//   - record: erase records.

@@ -43,3 +43,12 @@
 //
 // A Transport is safe for concurrent use. It owns the goroutines of its links; Close stops and waits for them.
 package amqp
+
+// A file's name begins with its subject:
+//
+//   - transport, health: the Transport and its state.
+//   - config: options, transport URLs and TLS.
+//   - conn: connecting, reconnecting, failover and the detection of stalls.
+//   - publisher: sending, confirming and resending messages.
+//   - listener: consuming queues and streams.
+//   - queue: naming, declaring and deleting queues and exchanges.

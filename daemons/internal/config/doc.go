@@ -47,4 +47,16 @@
 //
 // A [Config] is immutable and safe for concurrent use. The behavior matches recordings of oslo.config 10.7
 // (docs/contributor/python-differences.md).
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - config, errors: the loaded configuration and its errors.
+//   - option: the schema of options.
+//   - options, hostfacts: Cyborg's options and their defaults.
+//   - source: finding and parsing files and command lines.
+//   - value: choosing, expanding and converting an option's value.
+//   - check: mistakes in a configuration, such as misspelled or shadowed options.
+//   - output: help, the sample file and the effective settings.
 package config

@@ -6,4 +6,14 @@
 // and a [Gap] that names the missing ones.
 //
 // Strings in results come from agents and tenants. Callers must escape them.
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - overview: the snapshot of all hosts and devices, and its queries.
+//   - host, card, server: the details of one host, card or server.
+//   - explain: which hosts can satisfy a device profile.
+//   - problem: the kinds of problem and their detection.
+//   - remedy: the advice and commands that resolve a problem.
 package fleet

@@ -32,4 +32,18 @@
 //   - A [Rival] is a boot that is known to be of another machine than the holder.
 //   - A dispute begins when a boot reports again after another has superseded it, so that both have acted under the name.
 //     All devices of the host are withheld until an operator hands the name over to one machine.
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - inspection: the health of functions, and the conductor's record of it.
+//   - census: the agent's evidence of each function's identity.
+//   - register: the remembered identities, and their mismatches and moves.
+//   - follow: the comparison of a census with the register.
+//   - guest: guests' definitions, and how they differ from the ARQs.
+//   - mdev: the room for mediated devices, and their removal.
+//   - machine: the machines that use one host name.
+//   - repair: declaring, replacing and retiring hardware.
+//   - cleanup, checkin, address: other values that agents and conductors exchange.
 package hardware

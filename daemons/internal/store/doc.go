@@ -60,4 +60,24 @@
 // Times are stored in UTC without a zone, truncated to seconds on MySQL. JSON strings (attach_info, cpid_info,
 // profile_json, board infos) are kept byte for byte. They are never compared in SQL, because MySQL's collation ignores
 // case.
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - db: connections, engines, transactions, row locks and retries.
+//   - schema: revisions, migrations, extension tables and upgrade checks.
+//   - api: the REST API's resources and paged lists.
+//   - arq: creating, binding, releasing and purging ARQs.
+//   - operation: host operations and their leases.
+//   - inventory: reading a host's devices and applying its reports.
+//   - status: disabling and enabling devices.
+//   - cleanup: the cleanup states of cards and drives, and consent to an erase.
+//   - drive: NVMe drives, their saved states and their erase records.
+//   - host: check-ins, drains, renames, topology and the machines that use a host name.
+//   - hardware: inspections, censuses and devices that have moved.
+//   - repair: restoring ARQs, and replacing and retiring devices.
+//   - history: the audit log, and past binds, events, failures and problems.
+//   - fleet: snapshots and counts of all hosts.
+//   - sweep: the queries of the conductor's periodic jobs.
 package store

@@ -24,4 +24,13 @@
 //
 // The process becomes ready when its first report is accepted, and unready after three report intervals without a
 // success. /readyz and the systemd status show the reason.
+//
+// # Files
+//
+// A file's name begins with its subject:
+//
+//   - daemon: startup, assembly and readiness.
+//   - endpoint: the RPC methods, and when the agent serves them.
+//   - metrics: the metrics of cards and drives.
+//   - explain, nvme, record, report: the commands of those names.
 package agent
