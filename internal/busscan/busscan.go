@@ -1,5 +1,8 @@
 // Package busscan lets the parts of an agent share one scan of the PCI bus during a report. Sharing is the caller's choice:
 // code that erases a drive or changes a card calls the scanner's own Scan method, which always reads the bus.
+//
+// The agent and its built-in drivers scan again if the shared scan is two seconds old, and the NVMe driver also while an
+// erase is due.
 package busscan
 
 import (

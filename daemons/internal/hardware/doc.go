@@ -13,7 +13,11 @@
 //
 // A function is protected if confusing it with another would do harm: its device is held, awaits cleanup or is disabled, or
 // other rules may apply to it now. A virtual function also protects its card. If a protected function is ambiguous, an
-// operator must identify it. Unprotected cards of one model are interchangeable.
+// operator must identify it. Unprotected cards of one model are interchangeable, and the conductor pairs them itself.
+//
+// After a boot without a census, nothing shows whether a server was bound before or after the move, so all moved cards of a
+// held or disabled card's model are ambiguous. Drives with stored serial numbers are exempt. The same applies if a card
+// turns up at another port after a boot that hid its serial number.
 //
 // An absent function stays in the register while it matters, so that it is recognized when it returns. If another function
 // takes its address meanwhile, it is parked: it moves to a placeholder address at which nothing can be attached.
@@ -21,6 +25,20 @@
 // [Register.Vacate] also parks a held device whose address has new hardware. That hardware becomes the successor: a device
 // of its own, which is promised to the holder. A [Declaration] is the only evidence of a new card without a serial number.
 // A [Retirement] deletes the devices of hardware that is gone or excluded.
+//
+// # Retirement
+//
+// [RetirementFacts.Plan] decides what "device retire" removes, from the last census, inspection and report. One transaction
+// deletes the devices and their problems. No agent takes part: hardware that returns, and the healthy members of a set,
+// become new devices, which start as pending_cleaning.
+//
+// The host's register keeps what must outlast the rows, and the store applies it when it inserts a device: whether a
+// function was disabled or had a cleanup, and a drive's device UUID. The same drive gets that UUID back, and with it the
+// bind history and the saved state. Another drive at its address gets a derived UUID. The register also names the vacated
+// providers, so that a report empties them if the command could not.
+//
+// A census deletes a phantom in the same way: a device that was stored for a candidate and awaits its cleanup, once the card
+// turns out to be another device's. It keeps one that is disabled or has an unerased holder.
 //
 // # Machines
 //
