@@ -12,14 +12,14 @@ import (
 
 var namedTest = regexp.MustCompile("`([a-z0-9/]+)` (Test\\w+)")
 
-// TestSpecificationSentencesHaveTests checks that each sentence quoted in conformance.md names existing tests, or
-// explains why it has none.
+// TestSpecificationSentencesHaveTests checks that each sentence quoted in testdata/specifications.txt names existing
+// tests, or explains why it has none.
 func TestSpecificationSentencesHaveTests(t *testing.T) {
 	t.Parallel()
 	for heading, sentences := range map[string]int{"Object indirection": 22, "PCI selection and managed mode": 32} {
 		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
-			_, section, _ := strings.Cut(read(t, "conformance.md"), "\n## "+heading+"\n")
+			_, section, _ := strings.Cut(read(t, "testdata/specifications.txt"), "\n## "+heading+"\n")
 			section, _, _ = strings.Cut(section, "\n## ")
 			_, table, ok := strings.Cut(section, "| sentence | tests |\n|---|---|\n")
 			if !ok {

@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "write the differences of the db vectors
 // differencesFile lists the rows that differ from Python Cyborg's. reasonsFile has one line of explanation per call.
 var (
 	differencesFile = filepath.Join("testdata", "differences.txt")
-	reasonsFile     = filepath.Join("..", "..", "..", "docs", "conformance.md")
+	reasonsFile     = filepath.Join("testdata", "reasons.txt")
 )
 
 // vectorFiles are the recorded flows in the order of their recording.
@@ -295,7 +295,7 @@ func writeDifferences(t *testing.T, found map[string][]string) {
 
 var reasonLine = regexp.MustCompile("(?m)^- `([a-z_0-9]+/[^`]+)`: .+$")
 
-// checkReasons checks that the page has one line for each differing step and none for other steps.
+// checkReasons checks that reasonsFile has one line for each differing step and none for other steps.
 func checkReasons(t *testing.T, found map[string][]string) {
 	t.Helper()
 	text, err := os.ReadFile(reasonsFile)
@@ -306,12 +306,12 @@ func checkReasons(t *testing.T, found map[string][]string) {
 	for _, m := range reasonLine.FindAllStringSubmatch(string(text), -1) {
 		given[m[1]]++
 		if len(found[m[1]]) == 0 {
-			t.Errorf("%s: docs/conformance.md says why it differs, and it does not", m[1])
+			t.Errorf("%s: %s says why it differs, and it does not", m[1], reasonsFile)
 		}
 	}
 	for name, diff := range found {
 		if len(diff) > 0 && given[name] != 1 {
-			t.Errorf("%s: docs/conformance.md has %d lines that say why it differs, want one", name, given[name])
+			t.Errorf("%s: %s has %d lines that say why it differs, want one", name, reasonsFile, given[name])
 		}
 	}
 }
