@@ -9,6 +9,7 @@ const (
 
 // fragments declares, per file, the variables and types that its snippets use without declaring them.
 var fragments = map[string]string{
+	"README.md":                                  aContext + "var transport rpc.Transport",
 	"arq/doc.go":                                 "var request arq.Request",
 	"client/doc.go":                              aContext + "var provider *gophercloud.ProviderClient",
 	"daemons/agent/doc.go":                       aContext + "var transport rpc.Transport; var mine agent.Driver",
