@@ -79,7 +79,7 @@ func TestCleaningPageAddsACleanupCommand(t *testing.T) {
 		h := addPageHost(c)
 		h.Hardware.SimulatesCleanup = true
 		h.Memory.Write(first, "a tenant's data")
-		p := openPage(c, h, "devices/cleaning.md", "Add a cleanup command")
+		p := openPage(c, h, "devices/cleaning.md", "Add a `cleanup_command`")
 		p.Configure(strings.ReplaceAll(p.TakeConfig(), "/usr/local/sbin/scrub-gpus", "/bin/sh"))
 		p.RunRest()
 		h.AwaitPeriod()
