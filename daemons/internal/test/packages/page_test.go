@@ -86,7 +86,7 @@ func (r *scriptReader) checkAllRead() {
 	findBlocks(r.t, readPage(r.t, r.page), "sh", r.total)
 }
 
-// installPage holds the scripts and the output of install.md.
+// installPage holds the scripts and the output of install.md, and the bind with which the API's page continues its trial.
 type installPage struct {
 	install, start, bind, startInCloud string
 
@@ -96,14 +96,16 @@ type installPage struct {
 func readInstallPage(t *testing.T) installPage {
 	t.Helper()
 	r := &scriptReader{t: t, page: "start/install.md"}
+	api := &scriptReader{t: t, page: "../api/README.md"}
 	page := installPage{
 		install:        r.readScript("Install the package", 2),
 		start:          r.readScript("Try it on one host", 5),
-		bind:           r.readScript("Bind the fake device", 5),
+		bind:           api.readScript("Bind the fake device", 5),
 		startInCloud:   r.readScript("Install in a cloud", 5),
 		capacityOutput: findBlocks(t, readPage(t, r.page), "console", 1)[0],
 	}
 	r.checkAllRead()
+	api.checkAllRead()
 	return page
 }
 
