@@ -64,11 +64,11 @@ func TestTroubleshootingPageShowsAFailedCleanup(t *testing.T) {
 	})
 }
 
-func TestHardwarePageKeepsALostCardOutOfService(t *testing.T) {
+func TestMaintenancePageKeepsALostCardOutOfService(t *testing.T) {
 	runReader(t, describePair(""), func(r reader) {
 		revive := r.host.KillCard(second)
 		r.settle()
-		p := r.open("repair/hardware.md", "Keep a lost card out of service")
+		p := r.open("operate/maintenance.md", "Keep a lost card out of service")
 		p.RunThrough("device disable")
 		r.wantHealth(3, "it is disabled, and stays so if it returns")
 		revive()

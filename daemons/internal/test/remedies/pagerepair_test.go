@@ -177,7 +177,7 @@ func (c cardChange) followPage(r reader) {
 	open("Find the card").RunRest()
 	var disabling *manual.Page
 	if c.stillWorks {
-		disabling = open("A card that still works")
+		disabling = r.open("operate/maintenance.md", "Disable a device")
 		disabling.IgnoresOutput = !isExample
 		disabling.RunThrough("device disable")
 	}
