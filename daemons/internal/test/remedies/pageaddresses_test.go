@@ -79,7 +79,7 @@ func TestAddressPageGivesACleanCardForOneThatCannotBeLocated(t *testing.T) {
 		r.settle()
 
 		p := r.open("repair/hardware.md", "Replace a failed device")
-		p.Values["db-3"] = s.ID
+		p.Values["infer-3"] = s.ID
 		p.IgnoresOutput = true
 		p.RunRest()
 		giveUp.RunRest()

@@ -290,13 +290,29 @@ func TestHardwarePageFreesTheRestOfASet(t *testing.T) {
 	})
 }
 
+func TestHardwarePageGivesAServerTheSpareGPU(t *testing.T) {
+	runReader(t, describePair(withCleanup), func(r reader) {
+		s := r.bootNamed("infer-3", r.host.Provider(first))
+		r.host.KillCard(first)
+		r.settle()
+		r.open("repair/hardware.md", "Replace a failed device").RunRest()
+		r.wantNoProblems()
+		r.expectStart(s, second)
+	})
+}
+
 func TestHardwarePageSavesHalfOfAMirror(t *testing.T) {
 	runReader(t, testcloud.Drives(first, second, third), func(r reader) {
-		s := r.bootNamed("db-3", r.host.Provider(first), r.host.Provider(second))
+		s := r.bootNamed("infer-3", r.host.Provider(first), r.host.Provider(second))
 		r.Must(r.host.Drives.Write(second, []byte(tenantData), 8192))
 		r.host.PullDrive(first)
 		r.settle()
-		r.open("repair/hardware.md", "Replace a failed device").RunRest()
+		p := r.open("repair/hardware.md", "Replace a failed device")
+		p.IgnoresOutput = true
+		warning := "was not erased, and leaves with the data of server " + s.ID
+		if output := p.RunThrough("device retire"); !strings.Contains(output, warning) {
+			r.Errorf("device retire prints %q, want %q", output, warning)
+		}
 		r.wantNoProblems()
 		r.expectStart(s, second, third)
 		r.expectData(second, true)
