@@ -164,7 +164,7 @@ func testMovePage(c cloud) {
 
 func testInspectionPages(c cloud) {
 	s := c.create(alice, "pci", c.cn1)
-	p := c.openPage("operate/fleet.md", c.cn1, "Capacity/*", "Hosts", "Devices", "No valid host")
+	p := c.openPage("operate/fleet.md", c.cn1, "Capacity/*", "Hosts", "Devices")
 	p.useAsExample(s)
 	c.waitForHealthyHosts()
 	c.expectText(p.runThrough("--by project"), c.projects[alice])
@@ -177,8 +177,9 @@ func testInspectionPages(c cloud) {
 	c.expectText(maintenance.runThrough("device list"), s.id, "drained")
 
 	c.manage("host", "drain", c.cn2.name) // now no host is valid
-	p.values["PROFILE"] = "pci"
-	p.runThrough("profile explain")
+	troubleshooting := c.openPage("operate/troubleshooting.md", c.cn1, "No valid host (`NoValidHost`)")
+	troubleshooting.values["PROFILE"] = "pci"
+	troubleshooting.runThrough("profile explain")
 	c.manage("host", "resume", c.cn2.name)
 
 	maintenance.steps.RunRest()

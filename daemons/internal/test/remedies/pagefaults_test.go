@@ -60,6 +60,7 @@ func TestCleaningPageOverridesAFailedCleanup(t *testing.T) {
 func TestTroubleshootingPageShowsAFailedCleanup(t *testing.T) {
 	runAfterFailedCleanup(t, func(r reader) {
 		r.bootNamed("train-7", r.host.Provider(second))
+		r.wantHealth(3, "GPU is in use by another client")
 		r.open("operate/troubleshooting.md", "Trace a symptom/*").RunRest()
 	})
 }
