@@ -70,13 +70,13 @@ var kinds = []Kind{
 		Code: "binds_failing", Severity: SeverityCritical, IsOfCloud: true,
 		Meaning:   "Nova, Placement, Glance or the API has failed the binds of three servers in a row, the last within an hour",
 		Remedy:    "remove the cause that the problem names",
-		Procedure: "operate/troubleshooting.md#builds-that-keep-failing",
+		Procedure: "reference/findings.md#binds_failing",
 	},
 	{
 		Code: "host_binds_failing", Severity: SeverityCritical,
 		Meaning:   "the host could not create a vGPU or program an FPGA for three servers in a row, the last within an hour",
 		Remedy:    "remove the cause that the problem names, or run `device disable` or `host drain`",
-		Procedure: "operate/troubleshooting.md#builds-that-keep-failing",
+		Procedure: "reference/findings.md#binds_failing",
 	},
 
 	// The problems of hardware.
@@ -373,7 +373,7 @@ var kinds = []Kind{
 		Code: "not_attached_as_bound", Severity: SeverityWarning,
 		Meaning:   "a server's libvirt domain XML lacks a bound device, keeps a replaced mediated device, or has the wrong `managed` value. Its start is not refused",
 		Remedy:    "enable the add-on for nova-compute, and hard-reboot the server",
-		Procedure: "operate/troubleshooting.md#a-guest-lacks-a-bound-device",
+		Procedure: "reference/findings.md#not_attached_as_bound",
 	},
 
 	// The problems of cleanups, operations and publication.

@@ -25,6 +25,9 @@ var update = flag.Bool("update", false, "rewrite the reference pages and the man
 
 const moduleRoot = "../../../.."
 
+// referenceTexts is the directory of the longer texts that the generated pages include. Their links are relative to those pages.
+const referenceTexts = "testdata/reference"
+
 // TestReferenceIsUpToDate compares the generated pages with the code, or rewrites them with -update.
 func TestReferenceIsUpToDate(t *testing.T) {
 	t.Parallel()
@@ -180,6 +183,9 @@ func renderMetrics(t *testing.T) string {
 		slices.Sort(rows[e.heading])
 		fmt.Fprintf(&page, "\n## %s\n%s%s", e.heading, formatHeader("metric", "type", "labels", "meaning"), strings.Join(rows[e.heading], ""))
 	}
+	notes, err := os.ReadFile(filepath.Join(referenceTexts, "metrics.md.in"))
+	testutil.Must(t, err)
+	fmt.Fprintf(&page, "\n%s", notes)
 	return page.String()
 }
 
@@ -214,7 +220,7 @@ var findingSections = []struct {
 func renderFindings(t *testing.T) string {
 	var page strings.Builder
 	page.WriteString(findingsIntro)
-	page.WriteString(renderProblems())
+	page.WriteString(renderProblems(t))
 	page.WriteString(renderReasons())
 	for _, section := range findingSections {
 		var rows []string

@@ -38,7 +38,9 @@ func TestEveryProblemHasAProcedure(t *testing.T) {
 }
 
 // renderProblems returns a section for each problem. Its anchor is the code, which the alerts' runbook_url relies on.
-func renderProblems() string {
+func renderProblems(t *testing.T) string {
+	t.Helper()
+	details := readProblemDetails(t)
 	kinds := fleet.ListKinds()
 	slices.SortFunc(kinds, func(a, b fleet.Kind) int { return cmp.Compare(a.Code, b.Code) })
 	var page strings.Builder
@@ -50,8 +52,31 @@ func renderProblems() string {
 		if causes := linkCauses(kinds, kind.Code); len(causes) > 0 {
 			fmt.Fprintf(&page, "- **Can be explained by:** %s\n", strings.Join(causes, ", "))
 		}
+		if text, ok := details[kind.Code]; ok {
+			fmt.Fprintf(&page, "\n%s", text)
+			delete(details, kind.Code)
+		}
+	}
+	for code := range details {
+		t.Errorf("%s has details of %s, which is not the code of a problem", referenceTexts, code)
 	}
 	return page.String()
+}
+
+// readProblemDetails returns the texts that end the sections of some problems. Each is in a file named CODE.md.in.
+func readProblemDetails(t *testing.T) map[fleet.Code]string {
+	t.Helper()
+	dir := filepath.Join(referenceTexts, "problems")
+	files, err := os.ReadDir(dir)
+	testutil.Must(t, err)
+	details := map[fleet.Code]string{}
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(dir, file.Name()))
+		testutil.Must(t, err)
+		code := fleet.Code(strings.TrimSuffix(file.Name(), ".md.in"))
+		details[code] = string(text)
+	}
+	return details
 }
 
 func formatSentence(text string) string {
@@ -67,6 +92,9 @@ func describeSeverity(kind fleet.Kind) string {
 }
 
 func linkProcedures(kind fleet.Kind) string {
+	if ownSection := "reference/findings.md#" + string(kind.Code); kind.Procedure == ownSection {
+		return "The details follow."
+	}
 	if kind.DriveProcedure == "" {
 		return fmt.Sprintf("See the [procedure](../%s).", kind.Procedure)
 	}

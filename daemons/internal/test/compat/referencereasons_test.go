@@ -123,7 +123,7 @@ func TestReferenceHasOneSectionForEachCauseOfAnUnschedulableUnit(t *testing.T) {
 	if len(causes) == 0 {
 		t.Fatal("package reconcile declares no CauseCode")
 	}
-	page := renderProblems() + renderReasons()
+	page := renderProblems(t) + renderReasons()
 	for _, cause := range causes {
 		if n := strings.Count(page, "\n### `"+cause[1]+"`\n"); n != 1 {
 			t.Errorf("findings.md has %d sections for %s, want one from problem_kindtable.go or unitReasons", n, cause[1])
