@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/ovo"
@@ -25,7 +26,7 @@ func (w *world) profile() *cyborg.DeviceProfile {
 	w.Helper()
 	groups, err := cyborgrpc.GroupDicts([]arq.Group{{{Key: "resources:CUSTOM_PCI", Value: "1"}}})
 	w.Must(err)
-	p, err := w.remote.DeviceProfileCreate(as(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of(groups)})
+	p, err := w.remote.DeviceProfileCreate(conductortest.NewContext(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of(groups)})
 	w.Must(err)
 	return p
 }
@@ -33,7 +34,7 @@ func (w *world) profile() *cyborg.DeviceProfile {
 // request stores a request of the profile.
 func (w *world) request(p *cyborg.DeviceProfile, project string) string {
 	w.Helper()
-	saved, err := w.remote.ARQCreate(as(w.T, true, ""), &cyborg.ExtARQ{ARQ: ovo.Of(&cyborg.ARQ{
+	saved, err := w.remote.ARQCreate(conductortest.NewContext(w.T, true, ""), &cyborg.ExtARQ{ARQ: ovo.Of(&cyborg.ARQ{
 		DeviceProfileName: ovo.Of("p"), DeviceProfileGroupID: ovo.Of[int64](0), ProjectID: ovo.NullOf(project),
 	})}, p.ID.Value())
 	w.Must(err)
@@ -72,7 +73,7 @@ func (w *world) state(uuid string) arq.State {
 // Repeating the report changes nothing.
 func TestReportCreatesRowsAndProvider(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		device := reported("4", "PCI", address("4"))
+		device := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))
 		for range 2 {
 			w.report(device)
 		}
@@ -95,7 +96,7 @@ func TestReportCreatesRowsAndProvider(t *testing.T) {
 // The other devices are applied, and no stored device is treated as missing.
 func TestUnidentifiedRejectedDeviceRemovesNothing(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		four, five := reported("4", "PCI", address("4")), reported("5", "PCI", address("5"))
+		four, five := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4")), conductortest.NewDevice("5", "PCI", conductortest.FormatAddress("5"))
 		w.report(four)
 		w.report(&cyborg.DriverDevice{Vendor: ovo.Of("10de")}, five)
 		devices, err := w.objects().DeviceList.GetByHostname(w.Context(), hostname)
@@ -112,7 +113,7 @@ func TestUnidentifiedRejectedDeviceRemovesNothing(t *testing.T) {
 // If a rejected device has a control path, only that device's rows are protected from removal.
 func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		four, five, six := reported("4", "PCI", address("4")), reported("5", "PCI", address("5")), reported("6", "PCI", address("6"))
+		four, five, six := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4")), conductortest.NewDevice("5", "PCI", conductortest.FormatAddress("5")), conductortest.NewDevice("6", "PCI", conductortest.FormatAddress("6"))
 		w.report(four, five)
 		four.Model = ovo.Field[string]{}
 		w.report(four, six)
@@ -122,7 +123,7 @@ func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 		for _, p := range paths.All() {
 			got = append(got, p.CpidInfo.Value())
 		}
-		if diff := cmp.Diff([]string{address("4"), address("6")}, got); diff != "" {
+		if diff := cmp.Diff([]string{conductortest.FormatAddress("4"), conductortest.FormatAddress("6")}, got); diff != "" {
 			w.Error(diff)
 		}
 	})
@@ -132,9 +133,9 @@ func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 // The second device must not be stored twice.
 func TestRespelledDeviceIsNotDuplicated(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		four := reported("4", "PCI", address("4"))
+		four := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))
 		w.report(four)
-		four.ControlpathID.Value().CpidInfo = ovo.Of(strings.ReplaceAll(address("4"), " ", ""))
+		four.ControlpathID.Value().CpidInfo = ovo.Of(strings.ReplaceAll(conductortest.FormatAddress("4"), " ", ""))
 		four.Model = ovo.Of("changed")
 		runner := &reconcile.Runner{Store: w.Store, Placement: w.placementClient()}
 		plan, err := conductor.PlanReport(w.Context(), runner, hostname, []cyborgrpc.ReportedDevice{{Err: errors.New("unreadable")}, {Device: four}})
@@ -147,9 +148,9 @@ func TestRespelledDeviceIsNotDuplicated(t *testing.T) {
 // The sequence is create, bind, unbind, bind, delete.
 func TestOnlyBindsSendEvents(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		w.report(reported("4", "PCI", address("4")))
+		w.report(conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4")))
 		uuid := w.request(w.profile(), "mine")
-		admin := as(w.T, true, "admins")
+		admin := conductortest.NewContext(w.T, true, "admins")
 		valid := map[string]cyborgrpc.ARQFields{uuid: fields("4")}
 		for range 2 {
 			w.Must(w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{binding(uuid, "4")}, valid))
@@ -183,7 +184,7 @@ func TestOnlyBindsSendEvents(t *testing.T) {
 // is not notified.
 func TestPatchStopsAtFirstFailure(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		w.report(reported("4", "PCI", address("4")))
+		w.report(conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4")))
 		p := w.profile()
 		uuids := []string{w.request(p, "mine"), w.request(p, "mine"), w.request(p, "mine")}
 		var patches cyborgrpc.ARQPatches
@@ -192,7 +193,7 @@ func TestPatchStopsAtFirstFailure(t *testing.T) {
 			patches = append(patches, binding(uuid, "4"))
 			valid[uuid] = fields("4")
 		}
-		err := w.remote.ARQApplyPatch(as(w.T, true, ""), patches, valid)
+		err := w.remote.ARQApplyPatch(conductortest.NewContext(w.T, true, ""), patches, valid)
 		var missing *arq.NotFoundError
 		if !errors.As(err, &missing) || missing.Resource != "AttachHandle" {
 			w.Errorf("ARQApplyPatch() = %v, want no free handle", err)
@@ -213,7 +214,7 @@ func TestTenantSeesOnlyOwnARQs(t *testing.T) {
 		uuid := w.request(w.profile(), "mine")
 		for name, project := range map[string]string{"another project": "other", "no project": ""} {
 			var missing *arq.NotFoundError
-			ctx := as(w.T, false, project)
+			ctx := conductortest.NewContext(w.T, false, project)
 			if err := w.remote.ARQApplyPatch(ctx, cyborgrpc.ARQPatches{unbinding(uuid)}, nil); !errors.As(err, &missing) {
 				w.Errorf("%s: patch: %v", name, err)
 			}
@@ -221,7 +222,7 @@ func TestTenantSeesOnlyOwnARQs(t *testing.T) {
 				w.Errorf("%s: delete: %v", name, err)
 			}
 		}
-		if err := w.remote.ARQDeleteByUUID(as(w.T, false, "mine"), []string{uuid}); err != nil {
+		if err := w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, false, "mine"), []string{uuid}); err != nil {
 			w.Errorf("the owner: %v", err)
 		}
 	})
@@ -232,23 +233,23 @@ func TestBindCreatesAndUnbindRemovesMdev(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		w.report(reportedMdev(1))
 		uuid := w.request(w.profile(), "mine")
-		admin, valid := as(w.T, true, ""), map[string]cyborgrpc.ARQFields{uuid: fields("4")}
+		admin, valid := conductortest.NewContext(w.T, true, ""), map[string]cyborgrpc.ARQFields{uuid: fields("4")}
 		w.Must(w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{binding(uuid, "4")}, valid))
-		w.agents.err = errors.New("agent gone")
+		w.agents.Err = errors.New("agent gone")
 		if err := w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{unbinding(uuid)}, nil); err == nil || w.state(uuid) != arq.Bound {
 			w.Errorf("unbound although the agent failed: %v, %s", err, w.state(uuid))
 		}
-		w.agents.err = nil
+		w.agents.Err = nil
 		w.Must(w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{unbinding(uuid)}, nil))
-		w.agents.err = errors.New("agent gone")
+		w.agents.Err = errors.New("agent gone")
 		if err := w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{binding(uuid, "4")}, valid); err == nil || w.state(uuid) != arq.BindFailed {
 			w.Errorf("bound although the agent failed: %v, %s", err, w.state(uuid))
 		}
-		w.agents.err = nil
+		w.agents.Err = nil
 		for _, p := range []cyborgrpc.ARQPatch{unbinding(uuid), binding(uuid, "4")} {
 			w.Must(w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{p}, valid))
 		}
-		w.agents.err = &rpc.RemoteError{Class: cyborgrpc.ErrNoMdev} // the host has rebooted
+		w.agents.Err = &rpc.RemoteError{Class: cyborgrpc.ErrNoMdev} // the host has rebooted
 		if err := w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{unbinding(uuid)}, nil); err != nil || w.state(uuid) != arq.Unbound {
 			w.Errorf("still bound although the device is gone: %v, %s", err, w.state(uuid))
 		}
@@ -258,7 +259,7 @@ func TestBindCreatesAndUnbindRemovesMdev(t *testing.T) {
 		for i := range want {
 			want[i] += " 0000:25:00.4 nvidia-223"
 		}
-		if diff := cmp.Diff(want, w.agents.calls); diff != "" {
+		if diff := cmp.Diff(want, w.agents.Calls); diff != "" {
 			w.Error(diff)
 		}
 	})
@@ -268,16 +269,16 @@ func TestBindCreatesAndUnbindRemovesMdev(t *testing.T) {
 func TestProfileConflictsAreRejected(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		p := w.profile()
-		_, err := w.remote.DeviceProfileCreate(as(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of([]any{})})
+		_, err := w.remote.DeviceProfileCreate(conductortest.NewContext(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of([]any{})})
 		if !errors.Is(err, rpc.Class{Module: cyborgrpc.Module, Name: "DuplicateDeviceProfileName"}) {
 			w.Errorf("a second profile of the name: %v", err)
 		}
 		uuid := w.request(p, "mine")
-		if err := w.remote.DeviceProfileDelete(as(w.T, true, ""), p); !errors.Is(err, rpc.Class{Module: "oslo_db.exception", Name: "DBReferenceError"}) {
+		if err := w.remote.DeviceProfileDelete(conductortest.NewContext(w.T, true, ""), p); !errors.Is(err, rpc.Class{Module: "oslo_db.exception", Name: "DBReferenceError"}) {
 			w.Errorf("a profile in use was deleted: %v", err)
 		}
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), []string{uuid}))
-		if err := w.remote.DeviceProfileDelete(as(w.T, true, ""), p); err != nil {
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), []string{uuid}))
+		if err := w.remote.DeviceProfileDelete(conductortest.NewContext(w.T, true, ""), p); err != nil {
 			w.Error(err)
 		}
 	})
@@ -297,7 +298,7 @@ func TestIncompleteProfileIsRejected(t *testing.T) {
 			"an empty groups":    {cyborg.DeviceProfile{Name: ovo.Of("b"), Groups: ovo.Of([]any{})}, "", ""},
 			"a name of no chars": {cyborg.DeviceProfile{Name: ovo.Of(""), Groups: ovo.Of([]any{})}, "", ""},
 		} {
-			_, err := w.remote.DeviceProfileCreate(as(w.T, true, ""), &tt.profile)
+			_, err := w.remote.DeviceProfileCreate(conductortest.NewContext(w.T, true, ""), &tt.profile)
 			if tt.class == "" {
 				if err != nil {
 					w.Errorf("%s: %v", name, err)
@@ -342,7 +343,7 @@ func TestUnregisteredMethodsAreNotCallable(t *testing.T) {
 func TestTransitionsAreObserved(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		manager, working := w.Conductor.Manager, make(chan string, 1)
-		w.agents.during = func() {
+		w.agents.During = func() {
 			var b strings.Builder
 			manager.WriteInFlight(&b)
 			working <- b.String()
@@ -351,7 +352,7 @@ func TestTransitionsAreObserved(t *testing.T) {
 		w.report(reportedMdev(1))
 		p := w.profile()
 		uuids := []string{w.request(p, "mine"), w.request(p, "mine")}
-		admin := as(w.T, true, "")
+		admin := conductortest.NewContext(w.T, true, "")
 		bind := func(uuid string) error {
 			return w.remote.ARQApplyPatch(admin, cyborgrpc.ARQPatches{binding(uuid, "4")}, map[string]cyborgrpc.ARQFields{uuid: fields("4")})
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -105,22 +106,22 @@ func crashChild(text string) error {
 	for _, patch := range job.Patches {
 		err = errors.Join(err, crashPatch(ctx, p.Conductors, patch))
 	}
-	err = errors.Join(err, p.stop(), db.Close())
+	err = errors.Join(err, p.Stop(), db.Close())
 	fmt.Println(points.n.Load())
 	return err
 }
 
 // startCrashPlane starts a conductor, in any process, for a scene's services.
-func startCrashPlane(db *store.Store, url string, transport http.RoundTripper, workers int, now func() time.Time) (*plane, error) {
+func startCrashPlane(db *store.Store, url string, transport http.RoundTripper, workers int, now func() time.Time) (*conductortest.Plane, error) {
 	hooks := controlplane.Hooks{
-		Agents: replaceWith[conductor.Agents](crashAgents{url + "/agent/", &http.Client{Transport: transport}}),
-		Images: replaceWith[conductor.Images](crashImages{}), Now: now,
+		Agents: conductortest.ReplaceWith[conductor.Agents](crashAgents{url + "/agent/", &http.Client{Transport: transport}}),
+		Images: conductortest.ReplaceWith[conductor.Images](crashImages{}), Now: now,
 	}
 	more := ""
 	if workers > 0 {
 		more = fmt.Sprintf("[conductor]\nplacement_workers = %d\n", workers)
 	}
-	return startPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, transport, url+"/placement", url+"/nova/v2.1", more)
+	return conductortest.StartPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, transport, url+"/placement", url+"/nova/v2.1", more)
 }
 
 func crashReported(report []*cyborg.DriverDevice) (out []cyborgrpc.ReportedDevice) {
@@ -134,7 +135,7 @@ func crashPatch(ctx context.Context, remote *cyborgrpc.ConductorAPI, binds []cra
 	args := cyborgrpc.ARQApplyPatchArgs{ValidFields: map[string]cyborgrpc.ARQFields{}}
 	for _, b := range binds {
 		provider, host, guest := reconcile.ProviderUUID(crashName(b.Device)), hostname, b.Instance
-		args.Patches = append(args.Patches, patches([]string{b.ARQ}, cyborgrpc.OpAdd)...)
+		args.Patches = append(args.Patches, conductortest.NewPatches([]string{b.ARQ}, cyborgrpc.OpAdd)...)
 		args.ValidFields[b.ARQ] = cyborgrpc.ARQFields{Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: &guest}
 	}
 	return remote.ARQApplyPatch(rpc.WithRequest(ctx, rpc.AdminContext()), args.Patches, args.ValidFields)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
@@ -21,7 +22,7 @@ import (
 
 // crashConductor is an in-process conductor for a scene.
 type crashConductor struct {
-	*plane
+	*conductortest.Plane
 	store *store.Store
 	later time.Duration // how far ahead its clock is
 }
@@ -36,14 +37,14 @@ func (s *crashScene) start(t *testing.T) *crashConductor {
 		t.Fatal(err)
 	}
 	c := &crashConductor{store: db}
-	c.plane, err = startCrashPlane(db, "http://scene.invalid", memory.Client(s.services).Transport, 0, func() time.Time { return time.Now().Add(c.later) })
+	c.Plane, err = startCrashPlane(db, "http://scene.invalid", memory.Client(s.services).Transport, 0, func() time.Time { return time.Now().Add(c.later) })
 	testutil.Must(t, err)
 	return c
 }
 
 func (c *crashConductor) stop(t *testing.T) {
 	t.Helper()
-	if err := errors.Join(c.plane.stop(), c.store.Close()); err != nil {
+	if err := errors.Join(c.Plane.Stop(), c.store.Close()); err != nil {
 		t.Error(err)
 	}
 }
@@ -73,7 +74,7 @@ func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how re
 	t.Helper()
 	c := s.start(t)
 	defer c.stop(t)
-	testutil.Must(t, c.sweep(t.Context()))
+	testutil.Must(t, c.Sweep(t.Context()))
 	if how == reportFirst {
 		c.report(t, report)
 	}
@@ -83,7 +84,7 @@ func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how re
 				t.Fatal(err)
 			}
 		})
-		testutil.Must(t, c.sweep(t.Context()))
+		testutil.Must(t, c.Sweep(t.Context()))
 	}
 	s.operate(t, c)
 	c.report(t, report)
@@ -127,7 +128,7 @@ func (s *crashScene) repeat(t *testing.T) []string {
 			if q.State == arq.Initial {
 				continue
 			}
-			if err := c.Conductors.ARQApplyPatch(as(t, true, ""), patches([]string{b.ARQ}, cyborgrpc.OpRemove), nil); err != nil {
+			if err := c.Conductors.ARQApplyPatch(conductortest.NewContext(t, true, ""), conductortest.NewPatches([]string{b.ARQ}, cyborgrpc.OpRemove), nil); err != nil {
 				t.Errorf("unbind of device %d: %v", b.Device, err)
 			}
 		}
@@ -138,7 +139,7 @@ func (s *crashScene) repeat(t *testing.T) []string {
 			t.Errorf("bind again: %v", err)
 		}
 	}
-	if err := c.plane.stop(); err != nil { // waits for background jobs
+	if err := c.Plane.Stop(); err != nil { // waits for background jobs
 		t.Error(err)
 	}
 	return s.state(t, c, crashBefore())
@@ -153,23 +154,23 @@ func (s *crashScene) state(t *testing.T, c *crashConductor, report []*cyborg.Dri
 	if err != nil {
 		t.Fatal(err)
 	}
-	var rows tables
-	s.look(t, func(db *sql.DB) { rows = dumpRows(t, db) })
+	var rows conductortest.Tables
+	s.look(t, func(db *sql.DB) { rows = conductortest.DumpRows(t, db) })
 	s.check(t, rows, plan)
 	known := map[string]bool{}
 	for id := range s.names {
 		known[id] = true
 	}
-	lines := rows.lines(known)
+	lines := rows.Lines(known)
 	for i, line := range lines {
-		lines[i] = uuidText.ReplaceAllStringFunc(line, func(id string) string {
+		lines[i] = conductortest.UUIDPattern.ReplaceAllStringFunc(line, func(id string) string {
 			if name, ok := s.names[id]; ok {
 				return "<" + name + ">"
 			}
 			return id
 		})
 	}
-	lines = append(lines, placementLines(t, s.placement.Placement)...)
+	lines = append(lines, conductortest.DumpPlacement(t, s.placement.Placement)...)
 	for _, d := range plan.Devices {
 		lines = append(lines, fmt.Sprintf("next report %s %s", d.Verdict, d.Device()))
 	}
@@ -180,31 +181,31 @@ func (s *crashScene) state(t *testing.T, c *crashConductor, report []*cyborg.Dri
 	return lines
 }
 
-func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
+func (s *crashScene) check(t *testing.T, rows conductortest.Tables, plan reconcile.Plan) {
 	t.Helper()
 	s.checkProviders(t, rows, plan)
 	owner := map[string]map[string]any{} // request by handle id
 	for _, q := range rows["extended_accelerator_requests"] {
-		if id := plain(q["attach_handle_id"]); id != "NULL" {
+		if id := conductortest.FormatValue(q["attach_handle_id"]); id != "NULL" {
 			if owner[id] != nil {
 				t.Errorf("handle %s belongs to two requests", id)
 			}
 			owner[id] = q
 		}
 		s.mu.Lock()
-		if told, want := s.told[plain(q["uuid"])], eventOf(plain(q["state"])); told != want {
-			t.Errorf("request %s is %s and Nova received %q", s.names[plain(q["uuid"])], plain(q["state"]), told)
+		if told, want := s.told[conductortest.FormatValue(q["uuid"])], eventOf(conductortest.FormatValue(q["state"])); told != want {
+			t.Errorf("request %s is %s and Nova received %q", s.names[conductortest.FormatValue(q["uuid"])], conductortest.FormatValue(q["state"]), told)
 		}
 		s.mu.Unlock()
 	}
 	mdevs := map[string]bool{} // true: must exist; false: may exist until its pending removal
 	for _, h := range rows["attach_handles"] {
-		q := owner[plain(h["id"])]
-		if used := plain(h["in_use"]) == "1"; used != (q != nil) {
-			t.Errorf("handle %s: in use %t, request %v", plain(h["attach_info"]), used, q)
+		q := owner[conductortest.FormatValue(h["id"])]
+		if used := conductortest.FormatValue(h["in_use"]) == "1"; used != (q != nil) {
+			t.Errorf("handle %s: in use %t, request %v", conductortest.FormatValue(h["attach_info"]), used, q)
 		}
-		if q != nil && plain(h["attach_type"]) == string(arq.HandleMDEV) {
-			mdevs[plain(h["uuid"])] = plain(q["state"]) == string(arq.Bound)
+		if q != nil && conductortest.FormatValue(h["attach_type"]) == string(arq.HandleMDEV) {
+			mdevs[conductortest.FormatValue(h["uuid"])] = conductortest.FormatValue(q["state"]) == string(arq.Bound)
 		}
 	}
 	s.mu.Lock()
@@ -220,18 +221,18 @@ func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
 		}
 	}
 	for _, p := range rows["deployables"] {
-		if image := plain(p["bitstream_id"]); image != "NULL" && image != s.loaded {
-			t.Errorf("%s has bitstream_id %s but image %s loaded", plain(p["name"]), image, s.loaded)
+		if image := conductortest.FormatValue(p["bitstream_id"]); image != "NULL" && image != s.loaded {
+			t.Errorf("%s has bitstream_id %s but image %s loaded", conductortest.FormatValue(p["name"]), image, s.loaded)
 		}
 	}
 }
 
 // checkProviders checks that each provider has a row or appears in the next report's plan.
-func (s *crashScene) checkProviders(t *testing.T, rows tables, plan reconcile.Plan) {
+func (s *crashScene) checkProviders(t *testing.T, rows conductortest.Tables, plan reconcile.Plan) {
 	t.Helper()
 	names := map[string]bool{hostname: true}
 	for _, p := range rows["deployables"] {
-		names[plain(p["name"])] = true
+		names[conductortest.FormatValue(p["name"])] = true
 	}
 	for _, p := range plan.Problems {
 		if p.Reason == reconcile.ReasonOrphan {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
@@ -127,9 +128,9 @@ func newCrashScene(t *testing.T) *crashScene {
 		if _, err := db.ExecContext(t.Context(), "UPDATE deployables SET bitstream_id = ? WHERE name = ?", oldImage, crashName(crashFPGA)); err != nil {
 			t.Fatal(err)
 		}
-		for table, rows := range dumpRows(t, db) {
+		for table, rows := range conductortest.DumpRows(t, db) {
 			for i, row := range rows {
-				s.names[plain(row["uuid"])] = table + " " + strconv.Itoa(i)
+				s.names[conductortest.FormatValue(row["uuid"])] = table + " " + strconv.Itoa(i)
 			}
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 )
 
 // The conductor is killed at every write point and at random times. One more report must give the state of an
@@ -119,7 +121,7 @@ func (c *crashes) killedAt(t *testing.T, point int) *crashScene {
 // same compares two states, line by line.
 func same(t *testing.T, what string, want, got []string) {
 	t.Helper()
-	diff := difference(want, got)
+	diff := conductortest.DiffLines(want, got)
 	if diff == nil && len(want) != len(got) { // duplicate lines
 		diff = []string{cmp.Diff(want, got)}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -20,8 +21,8 @@ func TestDeleteSucceedsWhileAgentIsDown(t *testing.T) {
 		if _, err := w.Store.Finish(w.Context(), begun, arq.Outcome{Event: arq.EventStepDone}); err != nil {
 			w.Fatal(err)
 		}
-		w.agents.err = &rpc.TimeoutError{}
-		if err := w.remote.ARQDeleteByUUID(as(w.T, true, ""), []string{begun.UUID}); err != nil {
+		w.agents.Err = &rpc.TimeoutError{}
+		if err := w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), []string{begun.UUID}); err != nil {
 			w.Fatalf("ARQDeleteByUUID() = %v", err)
 		}
 		bind := func() error {
@@ -37,16 +38,18 @@ func TestDeleteSucceedsWhileAgentIsDown(t *testing.T) {
 			w.Errorf("the next request while the mediated device is there: %v", err)
 		}
 		other := w.StartAPI(testcloud.ProcessOptions{
-			Periodic: []string{}, Adjust: func(d *controlplane.Dependencies) { d.Hooks.Agents = replaceWith[conductor.Agents](w.agents) },
+			Periodic: []string{}, Adjust: func(d *controlplane.Dependencies) {
+				d.Hooks.Agents = conductortest.ReplaceWith[conductor.Agents](w.agents)
+			},
 		})
 		w.expireLeases()
 		if err := other.RunJob("remove-mdevs"); err != nil || w.Log.Count("abandoned host operation; will retry") != 1 {
 			w.Errorf("remove-mdevs without an agent: %v, want nil and one warning", err)
 		}
-		w.agents.err = nil
+		w.agents.Err = nil
 		w.expireLeases()
-		if err := other.RunJob("remove-mdevs"); err != nil || len(w.agents.calls) != 3 {
-			w.Errorf("remove-mdevs: %v, agents were called: %v", err, w.agents.calls)
+		if err := other.RunJob("remove-mdevs"); err != nil || len(w.agents.Calls) != 3 {
+			w.Errorf("remove-mdevs: %v, agents were called: %v", err, w.agents.Calls)
 		}
 		if err := bind(); err != nil {
 			w.Errorf("the next request afterwards: %v", err)

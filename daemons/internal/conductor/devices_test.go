@@ -4,61 +4,38 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-const hostname = "compute-1"
+const hostname = conductortest.Hostname
 
-// reported returns a device with one deployable and handles of the given type.
-func reported(function, handleType string, infos ...string) *cyborg.DriverDevice {
-	handles := make([]*cyborg.DriverAttachHandle, len(infos))
-	for i, info := range infos {
-		handles[i] = &cyborg.DriverAttachHandle{AttachType: ovo.Of(handleType), AttachInfo: ovo.Of(info)}
-	}
-	return &cyborg.DriverDevice{
-		Vendor: ovo.Of("10de"), Model: ovo.Of("25b6"), Type: ovo.Of(cyborg.GPU),
-		StdBoardInfo: ovo.NullOf("{}"), VendorBoardInfo: ovo.NullOf("-"),
-		ControlpathID: ovo.Of(&cyborg.DriverControlPathID{CpidType: ovo.Of("PCI"), CpidInfo: ovo.Of(address(function))}),
-		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
-			Name: ovo.Of(hostname + "_" + function), NumAccelerators: ovo.Of(int64(len(infos))),
-			AttributeList: ovo.NullOf([]*cyborg.DriverAttribute{
-				{Key: ovo.Of("rc"), Value: ovo.Of("CUSTOM_PCI")}, {Key: ovo.Of("trait0"), Value: ovo.Of("OWNER_CYBORG")},
-			}),
-			AttachHandleList: ovo.NullOf(handles),
-		}}),
-	}
-}
-
-func address(function string) string {
-	return `{"bus": "25", "device": "00", "domain": "0000", "function": "` + function + `"}`
-}
-
-// providerOf returns the resource provider of a device from [reported].
+// providerOf returns the resource provider of a device from [conductortest.NewDevice].
 func providerOf(function string) string { return reconcile.ProviderUUID(hostname + "_" + function) }
 
-// reportedMdev is like [reported] for a device with n mediated devices.
+// reportedMdev is like [conductortest.NewDevice] for a device with n mediated devices.
 func reportedMdev(n int) *cyborg.DriverDevice {
 	infos := make([]string, n)
 	for i := range infos {
 		infos[i] = fmt.Sprintf(`{"asked_type": "nvidia-223", "bus": "25", "device": "00", "domain": "0000", "function": "4", "vgpu_mark": "nvidia-223_%d"}`, i)
 	}
-	return reported("4", "MDEV", infos...)
+	return conductortest.NewDevice("4", "MDEV", infos...)
 }
 
 // device returns a host's i-th device, which has one deployable.
 func device(host string, i, handles int) *cyborg.DriverDevice {
-	address := func(function int) string {
+	locate := func(function int) string {
 		return fmt.Sprintf(`{"bus": "%02x", "device": "%02x", "domain": "0000", "function": "%d"}`, i/32+1, i%32, function)
 	}
 	list := make([]*cyborg.DriverAttachHandle, handles)
 	for k := range list {
-		list[k] = &cyborg.DriverAttachHandle{AttachType: ovo.Of("PCI"), AttachInfo: ovo.Of(address(k))}
+		list[k] = &cyborg.DriverAttachHandle{AttachType: ovo.Of("PCI"), AttachInfo: ovo.Of(locate(k))}
 	}
 	return &cyborg.DriverDevice{
 		Vendor: ovo.Of("abcd"), Model: ovo.Of("beef"), Type: ovo.Of(cyborg.GPU), StdBoardInfo: ovo.NullOf("{}"), VendorBoardInfo: ovo.NullOf("-"),
-		ControlpathID: ovo.Of(&cyborg.DriverControlPathID{CpidType: ovo.Of("PCI"), CpidInfo: ovo.Of(address(0))}),
+		ControlpathID: ovo.Of(&cyborg.DriverControlPathID{CpidType: ovo.Of("PCI"), CpidInfo: ovo.Of(locate(0))}),
 		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
 			Name: ovo.Of(fmt.Sprintf("%s_%04d", host, i)), NumAccelerators: ovo.Of(int64(handles)), DriverName: ovo.NullOf("TEST"),
 			AttributeList: ovo.NullOf([]*cyborg.DriverAttribute{

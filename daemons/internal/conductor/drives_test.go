@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -25,7 +26,7 @@ func (w *world) reportDrives(host string, functions ...string) {
 	w.Helper()
 	all := make([]*cyborg.DriverDevice, len(functions))
 	for i, f := range functions {
-		d := reported(f, "PCI", address(f))
+		d := conductortest.NewDevice(f, "PCI", conductortest.FormatAddress(f))
 		d.Type, d.DeviceState = ovo.Of(cyborg.NVME), ovo.NullOf(cyborg.Available)
 		d.DeployableList.Value()[0].Name = ovo.Of(host + "_" + f)
 		all[i] = d
@@ -65,7 +66,7 @@ func (w *world) sweepFor(d time.Duration) {
 // With [upgrade_levels] agent = 1.0 a drive could not be erased, so the bind fails with an error that names the option.
 func TestDriveBindFailsUnderAgentCap(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		w.agents.limited = true
+		w.agents.Limited = true
 		w.reportDrives(hostname, "4")
 		request := w.request(w.profile(), "mine")
 		if err := w.bindAll([]string{request}, "4"); err == nil || !strings.Contains(err.Error(), "[upgrade_levels] agent") {
@@ -94,7 +95,7 @@ func TestAgentCapIsLoggedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, setup{}, func(w *world) {
-				w.agents.limited = tt.limited
+				w.agents.Limited = tt.limited
 				if tt.stored {
 					w.reportDrives(hostname, "4")
 				}
@@ -118,13 +119,13 @@ func TestEachHostIsRemindedOnce(t *testing.T) {
 		all, err := w.Store.DriveList(w.Context())
 		w.Must(err)
 		for _, d := range all {
-			if d.Path != address("6") { // that drive is clean
+			if d.Path != conductortest.FormatAddress("6") { // that drive is clean
 				w.Must(w.Store.DoubtDevice(w.Context(), d.UUID, "test"))
 			}
 		}
 		w.sweepFor(150 * time.Second) // sweeps run at 0, 60 and 120 seconds
 		reminded := map[string]int{}
-		for _, told := range w.agents.told {
+		for _, told := range w.agents.Told {
 			host, _, _ := strings.Cut(told, " ")
 			reminded[host]++
 		}
@@ -142,14 +143,14 @@ func TestDriveIsWithheldAfterPythonDelete(t *testing.T) {
 		request := w.bindDrive()
 		w.sweepFor(3 * time.Minute)
 		w.wantDrive(reconcile.StateAllocated, true, true) // the guest is running
-		if len(w.agents.told) > 0 {
-			w.Errorf("agents were asked to erase a drive with a guest: %v", w.agents.told)
+		if len(w.agents.Told) > 0 {
+			w.Errorf("agents were asked to erase a drive with a guest: %v", w.agents.Told)
 		}
 		w.deleteAsPython(request)
 		w.Must(w.runJobs("schedule-erases"))
 		w.wantDrive(reconcile.StatePendingCleaning, true, false)
-		if want := []string{hostname + " " + w.device().UUID}; !slices.Equal(w.agents.told, want) {
-			w.Errorf("agents received %v, want %v", w.agents.told, want)
+		if want := []string{hostname + " " + w.device().UUID}; !slices.Equal(w.agents.Told, want) {
+			w.Errorf("agents received %v, want %v", w.agents.Told, want)
 		}
 	})
 }
@@ -194,7 +195,7 @@ func TestPythonDeleteOnSilentHostIsFoundInTurn(t *testing.T) {
 func TestUnrecordedUseInLargeFleetIsFoundAfterTheNextReport(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		defer w.addIdleDevices(3 * store.DevicesPerPage)()
-		card := reported("4", "PCI", address("4"))
+		card := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))
 		card.StdBoardInfo = ovo.NullOf(arq.AddCleanerMark(""))
 		reportAndWant := func(want reconcile.DeviceState) {
 			w.Helper()
@@ -231,8 +232,8 @@ func TestPythonDeleteInLargeFleetIsFoundAfterTheNextReport(t *testing.T) {
 		}
 		w.Must(w.runJobs("schedule-erases"))
 		w.wantDrive(reconcile.StatePendingCleaning, true, false)
-		if want := []string{hostname + " " + w.device().UUID}; !slices.Equal(w.agents.told, want) {
-			w.Errorf("agents received %v, want %v", w.agents.told, want)
+		if want := []string{hostname + " " + w.device().UUID}; !slices.Equal(w.agents.Told, want) {
+			w.Errorf("agents received %v, want %v", w.agents.Told, want)
 		}
 	})
 }
@@ -253,21 +254,21 @@ func TestReleaseRequestsEraseImmediately(t *testing.T) {
 				run(t, setup{}, func(w *world) {
 					w.reportDrives(hostname, "4")
 					request := w.bindDrive()
-					w.agents.err = away
-					if err := leave(w, as(w.T, true, ""), request); err != nil {
+					w.agents.Err = away
+					if err := leave(w, conductortest.NewContext(w.T, true, ""), request); err != nil {
 						w.Errorf("the request stays: %v", err)
 					}
 					w.wantDrive(reconcile.StatePendingCleaning, true, false)
 					once := hostname + " " + w.device().UUID
-					if !slices.Equal(w.agents.told, []string{once}) {
-						w.Errorf("agents received %v", w.agents.told)
+					if !slices.Equal(w.agents.Told, []string{once}) {
+						w.Errorf("agents received %v", w.agents.Told)
 					}
 					if err := w.sweep(); err != nil {
 						w.Error(err)
 					}
 					w.wantDrive(reconcile.StatePendingCleaning, true, false)
-					if !slices.Equal(w.agents.told, []string{once, once}) {
-						w.Errorf("after a sweep agents received %v", w.agents.told)
+					if !slices.Equal(w.agents.Told, []string{once, once}) {
+						w.Errorf("after a sweep agents received %v", w.agents.Told)
 					}
 				})
 			})
@@ -281,8 +282,8 @@ func TestOverdueEraseIsLoggedOnce(t *testing.T) {
 		overdue := func() float64 { return w.Conductor.Metric("cyborg_nvme_cleanups_overdue") }
 		w.reportDrives(hostname, "4")
 		request := w.bindDrive()
-		w.agents.err = &rpc.TimeoutError{Method: "cleanup_device"}
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), []string{request}))
+		w.agents.Err = &rpc.TimeoutError{Method: "cleanup_device"}
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), []string{request}))
 		for range 9 {
 			w.Pass(20 * time.Minute)
 			w.Must(w.runJobs("count-units"))

@@ -17,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
@@ -52,7 +53,7 @@ func TestEventsAreResentAfterNovaOutage(t *testing.T) {
 		if err := w.sweep(); !isRefusedConnection(err) || tried != 2 {
 			w.Errorf("after %d attempts: %v", tried, err)
 		}
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[2:]))
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[2:]))
 		w.NovaAPI.SetFault(nil)
 		for range 2 {
 			w.Must(w.sweep())
@@ -163,10 +164,10 @@ func (w *world) missEvents(status int) (requests []string) {
 	w.NovaAPI.SetFault(testcloud.Always(testcloud.Refuse))
 	requests = w.addFPGA()
 	answered := make(chan struct{}) // delays programming, so that the second patch also needs a background job
-	w.agents.programs = func(context.Context) (bool, error) { <-answered; return true, nil }
+	w.agents.Programs = func(context.Context) (bool, error) { <-answered; return true, nil }
 	of := fields("4")
 	of.InstanceUUID = new(first)
-	w.Must(w.remote.ARQApplyPatch(as(w.T, true, ""), cyborgrpc.ARQPatches{binding(requests[0], "4")}, map[string]cyborgrpc.ARQFields{requests[0]: of}))
+	w.Must(w.remote.ARQApplyPatch(conductortest.NewContext(w.T, true, ""), cyborgrpc.ARQPatches{binding(requests[0], "4")}, map[string]cyborgrpc.ARQFields{requests[0]: of}))
 	w.Must(w.bindAll(requests[1:], "4"))
 	close(answered)
 	w.Pass(time.Minute)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
@@ -78,7 +79,7 @@ func failEachRequest(t *testing.T, leastRequests int, prepare func(*world), repo
 
 // reset empties the database and Placement, except for the root provider, and restarts the conductor.
 func (w *world) reset() {
-	for _, table := range slices.Backward(tableOrder) {
+	for _, table := range slices.Backward(conductortest.ListTables()) {
 		w.Exec("DELETE FROM " + table)
 	}
 	*w.Placement = reconciletest.Placement{}
@@ -114,7 +115,7 @@ func TestPlacementFaultAtEveryChange(t *testing.T) {
 		w.Conductor.Restart() // empties the cache of the Placement client
 	}
 	failEachRequest(t, 10, prepare, crashAfter(), func(w *world, call string, want []string) {
-		if others := disturbed(difference(want, w.dump())); len(others) > 1 {
+		if others := disturbed(conductortest.DiffLines(want, w.dump())); len(others) > 1 {
 			w.Errorf("%s: several devices differ: %v", call, others)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
@@ -24,7 +25,7 @@ func TestForgetLeavesForeignProviders(t *testing.T) {
 				w.NewHost(second, testcloud.Hardware{})
 				report := func(host string) {
 					w.Helper()
-					w.Must(w.remote.ReportData(as(w.T, true, ""), host, []*cyborg.DriverDevice{device(hostname, 0, 1)}))
+					w.Must(w.remote.ReportData(conductortest.NewContext(w.T, true, ""), host, []*cyborg.DriverDevice{device(hostname, 0, 1)}))
 				}
 				report(hostname)
 				if allocated {

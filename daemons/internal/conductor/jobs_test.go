@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
@@ -34,11 +35,11 @@ func (images) ByFunction(context.Context, string) (glance.Image, error) {
 
 // addFPGA reports a deployable with four handles, and returns requests that need a bitstream.
 func (w *world) addFPGA() (requests []string) {
-	infos := []string{address("0"), address("1"), address("2"), address("3")}
-	w.report(reported("4", "PCI", infos...))
+	infos := []string{conductortest.FormatAddress("0"), conductortest.FormatAddress("1"), conductortest.FormatAddress("2"), conductortest.FormatAddress("3")}
+	w.report(conductortest.NewDevice("4", "PCI", infos...))
 	groups, err := cyborgrpc.GroupDicts([]arq.Group{{{Key: "resources:FPGA", Value: "1"}, {Key: "accel:bitstream_id", Value: bitstream}}})
 	w.Must(err)
-	p, err := w.remote.DeviceProfileCreate(as(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of(groups)})
+	p, err := w.remote.DeviceProfileCreate(conductortest.NewContext(w.T, true, ""), &cyborg.DeviceProfile{Name: ovo.Of("p"), Groups: ovo.Of(groups)})
 	w.Must(err)
 	for range 3 {
 		made, err := w.Store.CreateARQs(w.Context(), []arq.New{{ProfileID: p.ID.Value()}})
@@ -57,7 +58,7 @@ func (w *world) bindAll(requests []string, functions ...string) error {
 		patches = append(patches, binding(requests[i], function))
 		valid[requests[i]] = fields(function)
 	}
-	return w.remote.ARQApplyPatch(as(w.T, true, ""), patches, valid)
+	return w.remote.ARQApplyPatch(conductortest.NewContext(w.T, true, ""), patches, valid)
 }
 
 func (w *world) states(requests []string) (out []arq.State) {
@@ -91,7 +92,7 @@ func TestProgrammingRunsAfterReply(t *testing.T) {
 				requests := w.addFPGA()
 				var calls atomic.Int32
 				answered := make(chan struct{})
-				w.agents.programs = func(ctx context.Context) (bool, error) {
+				w.agents.Programs = func(ctx context.Context) (bool, error) {
 					<-answered
 					return tt.program(calls.Add(1), ctx)
 				}
@@ -147,9 +148,9 @@ func TestEventIsSentDespiteFailedSiblings(t *testing.T) {
 		requests := w.addFPGA()
 		broken.uuid = requests[1]
 		answered := make(chan struct{})
-		w.agents.programs = func(context.Context) (bool, error) { <-answered; return true, nil }
+		w.agents.Programs = func(context.Context) (bool, error) { <-answered; return true, nil }
 		w.Must(w.bindAll(requests, "4", "4", "4"))
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[:1]))
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[:1]))
 		close(answered)
 		w.Pass(time.Minute)
 		if diff := cmp.Diff([]arq.State{arq.BindStarted, arq.Bound}, w.states(requests[1:])); diff != "" {
@@ -167,9 +168,9 @@ func TestDeletedARQsSendNoEvent(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		requests := w.addFPGA()
 		answered := make(chan struct{})
-		w.agents.programs = func(context.Context) (bool, error) { <-answered; return true, nil }
+		w.agents.Programs = func(context.Context) (bool, error) { <-answered; return true, nil }
 		w.Must(w.bindAll(requests, "4"))
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[:1]))
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[:1]))
 		close(answered)
 		w.Pass(time.Minute)
 		if bodies := w.Nova.Notifications(); len(bodies) > 0 {
@@ -183,7 +184,7 @@ func TestDeletedARQsSendNoEvent(t *testing.T) {
 func TestProgrammingContinuesAfterLaterPatchFails(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		requests := w.addFPGA()
-		w.agents.programs = func(context.Context) (bool, error) { return true, nil }
+		w.agents.Programs = func(context.Context) (bool, error) { return true, nil }
 		var missing *arq.NotFoundError
 		if err := w.bindAll(requests, "4", "7", "4"); !errors.As(err, &missing) || missing.Resource != "Deployable" {
 			w.Errorf("ARQApplyPatch() = %v, want no such deployable", err)
@@ -204,7 +205,7 @@ func TestCanceledOperationKeepsHandle(t *testing.T) {
 	run(t, setup{}, func(w *world) {
 		w.report(reportedMdev(1))
 		id := w.request(w.profile(), "mine")
-		w.agents.err = context.Canceled
+		w.agents.Err = context.Canceled
 		if err := w.bindAll([]string{id}, "4"); err == nil {
 			w.Error("bound although the agent was not heard")
 		}

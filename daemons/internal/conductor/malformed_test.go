@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -61,7 +62,7 @@ func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	wire := cyborgrpc.NewWire(registry)
-	text, err := wire.Serialize(t.Context(), []cyborgrpc.ReportedDevice{{Device: reported("4", "PCI", address("4"))}, {Device: reported("5", "PCI", address("5"))}})
+	text, err := wire.Serialize(t.Context(), []cyborgrpc.ReportedDevice{{Device: conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))}, {Device: conductortest.NewDevice("5", "PCI", conductortest.FormatAddress("5"))}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +71,7 @@ func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var place reconciletest.Placement
-	if _, err := place.CreateProvider("", hostname, ""); err != nil {
+	if _, err := place.CreateProvider("", conductortest.Hostname, ""); err != nil {
 		t.Fatal(err)
 	}
 	runner := &reconcile.Runner{Store: &reconciletest.Store{}, Placement: &place}
@@ -83,7 +84,7 @@ func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 		if err := wire.Deserialize(t.Context(), text, &devices); err != nil {
 			t.Fatal(err)
 		}
-		p, err := conductor.PlanReport(t.Context(), runner, hostname, devices)
+		p, err := conductor.PlanReport(t.Context(), runner, conductortest.Hostname, devices)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +97,7 @@ func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 		p := plan(t, bad, whole[1])
 		neighbour := false
 		for _, d := range p.Devices {
-			neighbour = neighbour || d.Verdict == reconcile.Add && d.Device() == address("5")
+			neighbour = neighbour || d.Verdict == reconcile.Add && d.Device() == conductortest.FormatAddress("5")
 			renamed := strings.HasPrefix(name, "device.cyborg_object.data.controlpath_id.cyborg_object.data.cpid_info is ") // another device
 			if d.Have != nil && d.Verdict != reconcile.Update && !renamed {
 				t.Errorf("%s: what is stored of it: %s", name, d.Verdict)
@@ -107,7 +108,7 @@ func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 		}
 		for _, q := range p.Problems {
 			identity := strings.Contains(name, "controlpath_id") || !strings.Contains(name, "cyborg_object.data.")
-			if q.Host != hostname || q.Device == "" && !identity || q.Field == "" && !identity || q.Detail == "" {
+			if q.Host != conductortest.Hostname || q.Device == "" && !identity || q.Field == "" && !identity || q.Detail == "" {
 				t.Errorf("%s: problem %+v", name, q)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -61,7 +62,7 @@ func TestDeleteDuringMdevCreationRemovesMdev(t *testing.T) {
 	run(t, setup{agents: host}, func(w *world) {
 		handle, requests := w.addMdev()
 		host.making = func() {
-			if err := w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[:1]); err != nil {
+			if err := w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[:1]); err != nil {
 				w.Error(err)
 			}
 		}
@@ -85,7 +86,7 @@ func TestMdevCreationKeepsHandle(t *testing.T) {
 	run(t, setup{agents: host}, func(w *world) {
 		handle, requests := w.addMdev()
 		host.making = func() {
-			if err := w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[:1]); err != nil {
+			if err := w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[:1]); err != nil {
 				w.Error(err)
 			}
 			next := arq.Bind{UUID: requests[1], Hostname: hostname, DeviceRPUUID: providerOf("4"), InstanceUUID: instance}

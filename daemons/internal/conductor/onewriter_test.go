@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -128,7 +129,7 @@ func (s *simulation) act() {
 func (s *simulation) bind(request string) {
 	s.Helper()
 	host, provider, guest := hostname, reconcile.ProviderUUID(crashName(s.random.IntN(simulatedCards))), uuid.NewString()
-	err := s.remote.ARQApplyPatch(as(s.T, true, ""), patches([]string{request}, cyborgrpc.OpAdd), map[string]cyborgrpc.ARQFields{
+	err := s.remote.ARQApplyPatch(conductortest.NewContext(s.T, true, ""), conductortest.NewPatches([]string{request}, cyborgrpc.OpAdd), map[string]cyborgrpc.ARQFields{
 		request: {Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: &guest},
 	})
 	var none *arq.NotFoundError
@@ -147,9 +148,9 @@ func (s *simulation) leave(request *string) {
 	var err error
 	switch s.random.IntN(3) {
 	case 0:
-		err = s.remote.ARQApplyPatch(as(s.T, true, ""), patches([]string{*request}, cyborgrpc.OpRemove), nil)
+		err = s.remote.ARQApplyPatch(conductortest.NewContext(s.T, true, ""), conductortest.NewPatches([]string{*request}, cyborgrpc.OpRemove), nil)
 	case 1:
-		err = s.remote.ARQDeleteByUUID(as(s.T, true, ""), []string{*request})
+		err = s.remote.ARQDeleteByUUID(conductortest.NewContext(s.T, true, ""), []string{*request})
 		*request = s.newRequest()
 	case 2:
 		_, err = s.Store.Release(s.Context(), *request, arq.LeaveDelete)
@@ -189,7 +190,7 @@ func (s *simulation) operate() {
 
 func (s *simulation) sweepAll() {
 	for _, c := range s.conductors {
-		for _, job := range repairJobs {
+		for _, job := range conductortest.ListRepairJobs() {
 			s.Must(c.RunJob(job))
 		}
 	}

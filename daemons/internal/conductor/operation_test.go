@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -16,9 +17,9 @@ import (
 // signals the channel "begun", then blocks until the channel "release" is closed.
 func (w *world) addCard() (requests []string, begun, release chan struct{}) {
 	requests = w.addFPGA()
-	w.report(reported("4", "PCI", address("0")))
+	w.report(conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("0")))
 	begun, release = make(chan struct{}, 10), make(chan struct{})
-	w.agents.programs = func(ctx context.Context) (bool, error) {
+	w.agents.Programs = func(ctx context.Context) (bool, error) {
 		begun <- struct{}{}
 		select {
 		case <-release:
@@ -39,7 +40,7 @@ func TestDeleteDuringProgrammingKeepsCardHeld(t *testing.T) {
 		requests, begun, release := w.addCard()
 		w.Must(w.bindAll(requests[:1], "4"))
 		<-begun
-		w.Must(w.remote.ARQDeleteByUUID(as(w.T, true, ""), requests[:1]))
+		w.Must(w.remote.ARQDeleteByUUID(conductortest.NewContext(w.T, true, ""), requests[:1]))
 		var none *arq.NotFoundError
 		if err := w.bindAll(requests[1:2], "4"); !errors.As(err, &none) || none.Resource != "AttachHandle" {
 			w.Errorf("the second request is %s, %v", w.state(requests[1]), err)
@@ -96,7 +97,7 @@ func TestSecondProgrammingWaits(t *testing.T) {
 			run(t, setup{}, func(w *world) {
 				requests := w.addFPGA()
 				var calls, writing atomic.Int32
-				w.agents.programs = func(context.Context) (bool, error) {
+				w.agents.Programs = func(context.Context) (bool, error) {
 					if writing.Add(1) > 1 {
 						w.Error("two write one card")
 					}
@@ -138,7 +139,7 @@ func TestCrashDuringProgrammingNeedsOperator(t *testing.T) {
 		if got := w.state(q.UUID); got != arq.BindFailed {
 			w.Errorf("the request is %s", got)
 		}
-		if err := w.remote.ARQApplyPatch(as(w.T, true, ""), patches([]string{q.UUID}, cyborgrpc.OpRemove), nil); err != nil {
+		if err := w.remote.ARQApplyPatch(conductortest.NewContext(w.T, true, ""), conductortest.NewPatches([]string{q.UUID}, cyborgrpc.OpRemove), nil); err != nil {
 			w.Error(err)
 		}
 		w.Must(w.sweep())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -14,7 +15,7 @@ import (
 
 func TestForbiddenBindKeepsTheOrderOfItsARQs(t *testing.T) {
 	run(t, setup{}, func(w *world) {
-		w.report(reported("4", "PCI", address("4")), reported("5", "PCI", address("5")))
+		w.report(conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4")), conductortest.NewDevice("5", "PCI", conductortest.FormatAddress("5")))
 		w.allocate(providerOf("4"), 1) // the instance belongs to project "tenant"
 		group := arq.Group{{Key: "resources:CUSTOM_PCI", Value: "1"}}
 		_, err := w.Store.CreateProfile(w.Context(), store.Profile{Name: "pair", Groups: []arq.Group{group, group}})
@@ -28,14 +29,14 @@ func TestForbiddenBindKeepsTheOrderOfItsARQs(t *testing.T) {
 		patches := cyborgrpc.ARQPatches{binding(first, "5"), binding(second, "4")}
 		valid := map[string]cyborgrpc.ARQFields{first: fields("5"), second: fields("4")}
 
-		err = w.remote.ARQApplyPatch(as(w.T, false, "other"), patches, valid)
+		err = w.remote.ARQApplyPatch(conductortest.NewContext(w.T, false, "other"), patches, valid)
 		if remote, ok := errors.AsType[*rpc.RemoteError](err); !ok || remote.Code() != http.StatusForbidden {
 			w.Fatalf("ARQApplyPatch() = %v, want status 403", err)
 		}
 		w.wantOrder(first, second)
 
 		// The same call changes the order if it is allowed.
-		w.Must(w.remote.ARQApplyPatch(as(w.T, true, "admin"), patches, valid))
+		w.Must(w.remote.ARQApplyPatch(conductortest.NewContext(w.T, true, "admin"), patches, valid))
 		w.wantOrder(second, first)
 	})
 }

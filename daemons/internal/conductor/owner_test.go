@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -13,7 +14,7 @@ import (
 
 // addAllocatedDevice reports a two-unit device that Placement allocates to an instance of project "tenant".
 func (w *world) addAllocatedDevice() {
-	w.report(reported("4", "PCI", address("4"), address("5")))
+	w.report(conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"), conductortest.FormatAddress("5")))
 	w.allocate(providerOf("4"), 2)
 }
 
@@ -56,7 +57,7 @@ func TestBindChoosesOwnerWithOneRequest(t *testing.T) {
 					w.PlacementAPI.SetFault(testcloud.Always(http.StatusServiceUnavailable))
 				}
 				before := w.PlacementAPI.Requests()
-				err := w.remote.ARQApplyPatch(as(w.T, tc.caller == "admin", tc.caller), patches, valid)
+				err := w.remote.ARQApplyPatch(conductortest.NewContext(w.T, tc.caller == "admin", tc.caller), patches, valid)
 				if remote, ok := errors.AsType[*rpc.RemoteError](err); ok != tc.refused || ok && remote.Code() != http.StatusForbidden {
 					w.Errorf("ARQApplyPatch() = %v", err)
 				}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -27,7 +28,7 @@ func (present) Name() string                                              { retu
 func (present) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
 
 func (present) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	return []*cyborg.DriverDevice{reported("4", "PCI", address("4"))}, nil
+	return []*cyborg.DriverDevice{conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))}, nil
 }
 
 // The agent gets the reason itself, not only a pointer to the conductor's log.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
@@ -26,10 +27,10 @@ func TestReserveStopsAfterLosingClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, setup{}, func(w *world) {
-				d := reported("4", "PCI", address("4"))
+				d := conductortest.NewDevice("4", "PCI", conductortest.FormatAddress("4"))
 				d.Type, d.DeviceState = ovo.Of(cyborg.NVME), ovo.NullOf(cyborg.Available)
 				report := func() {
-					if err := w.remote.ReportData(as(w.T, true, ""), hostname, []*cyborg.DriverDevice{d}); err != nil {
+					if err := w.remote.ReportData(conductortest.NewContext(w.T, true, ""), hostname, []*cyborg.DriverDevice{d}); err != nil {
 						w.Error(err)
 					}
 				}

@@ -52,8 +52,8 @@ func TestSweepFailsStuckBind(t *testing.T) {
 				}
 				w.Must(w.sweep())
 				w.Must(w.sweep())
-				if removed := len(w.agents.calls) == 1 && strings.HasPrefix(w.agents.calls[0], "remove "); removed != asked {
-					w.Errorf("agents were called: %v", w.agents.calls)
+				if removed := len(w.agents.Calls) == 1 && strings.HasPrefix(w.agents.Calls[0], "remove "); removed != asked {
+					w.Errorf("agents were called: %v", w.agents.Calls)
 				}
 				now, err := w.Store.Request(w.Context(), q.UUID)
 				if err != nil || now.State != tt.state || (now.Handle != nil) != tt.keeps {

@@ -17,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -67,16 +68,16 @@ func twoConductors(t *testing.T, database string) {
 		db, err := store.Connect(t.Context(), store.Config{URL: database, Unsynced: true})
 		testutil.Must(t, err)
 		testutil.Must(t, db.Upgrade(t.Context(), ""))
-		hooks := controlplane.Hooks{Notifier: replaceWith[conductor.Notifier](&nova.Recorder{})}
-		p, err := startPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, memory.Client(h).Transport, "http://placement.invalid", "http://nova.invalid", "")
+		hooks := controlplane.Hooks{Notifier: conductortest.ReplaceWith[conductor.Notifier](&nova.Recorder{})}
+		p, err := conductortest.StartPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, memory.Client(h).Transport, "http://placement.invalid", "http://nova.invalid", "")
 		testutil.Must(t, err)
-		t.Cleanup(func() { testutil.Must(t, errors.Join(p.stop(), db.Close())) })
+		t.Cleanup(func() { testutil.Must(t, errors.Join(p.Stop(), db.Close())) })
 		return p.Conductors, db
 	}
 	first, db := start()
 	second, _ := start()
 	conductors := []*cyborgrpc.ConductorAPI{first, second}
-	ctx := as(t, true, "")
+	ctx := conductortest.NewContext(t, true, "")
 	for _, host := range hosts {
 		if err := first.ReportData(ctx, host, devices(host, crowdDevices, 2)); err != nil {
 			t.Fatal(err)
@@ -106,7 +107,7 @@ func twoConductors(t *testing.T, database string) {
 					binds.Add(1)
 				}
 				if i%3 == 0 {
-					if err := conductors[(i+1)%2].ARQApplyPatch(ctx, patches([]string{requests[i]}, cyborgrpc.OpRemove), nil); err != nil {
+					if err := conductors[(i+1)%2].ARQApplyPatch(ctx, conductortest.NewPatches([]string{requests[i]}, cyborgrpc.OpRemove), nil); err != nil {
 						t.Errorf("unbind: %v", err)
 					}
 				}
@@ -178,7 +179,7 @@ func crowdRequests(t *testing.T, db *store.Store, n int) []string {
 // unschedulable device.
 func bindOnce(ctx context.Context, t *testing.T, remote *cyborgrpc.ConductorAPI, host, request string) bool {
 	provider, guest := reconcile.ProviderUUID(fmt.Sprintf("%s_%04d", host, rand.N(crowdDevices))), uuid.NewString()
-	err := remote.ARQApplyPatch(ctx, patches([]string{request}, cyborgrpc.OpAdd), map[string]cyborgrpc.ARQFields{
+	err := remote.ARQApplyPatch(ctx, conductortest.NewPatches([]string{request}, cyborgrpc.OpAdd), map[string]cyborgrpc.ARQFields{
 		request: {Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: &guest},
 	})
 	var none *arq.NotFoundError

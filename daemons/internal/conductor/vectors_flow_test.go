@@ -20,6 +20,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
@@ -61,12 +62,12 @@ func (f *flow) play(t *testing.T, scene *placementScene, i int) (want, got []str
 	v := newVectorWorld(t, s, before, ours)
 	err := call(t, v)
 	testutil.Must(t, v.stop())
-	rows := dumpRows(t, v.db)
+	rows := conductortest.DumpRows(t, v.db)
 	v.close(t)
-	known := before.uuids()
+	known := before.UUIDs()
 	sameChoice(before, after, rows)
-	want = slices.Concat(after.lines(known), placementLines(t, scene.now(t).Placement), s.effects())
-	got = slices.Concat(rows.lines(known), placementLines(t, ours.Placement), v.effects())
+	want = slices.Concat(after.Lines(known), conductortest.DumpPlacement(t, scene.now(t).Placement), s.effects())
+	got = slices.Concat(rows.Lines(known), conductortest.DumpPlacement(t, ours.Placement), v.effects())
 	return append(want, "error "+f.failure(s)), append(got, "error "+sameFailure(err, f.failure(s))), true
 }
 
@@ -135,7 +136,7 @@ func eventLine(e nova.Event) string {
 type vectorWorld struct {
 	conductor *cyborgrpc.ConductorAPI
 	remote    rpc.Remote // for the methods that only Python calls
-	agents    *agents
+	agents    *conductortest.Agents
 	store     *store.Store
 	stop      func() error
 	step      *vectorStep
@@ -144,12 +145,12 @@ type vectorWorld struct {
 	events    []nova.Event
 }
 
-func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementmemory.Handler) *vectorWorld {
+func newVectorWorld(t *testing.T, s *vectorStep, before conductortest.Tables, p *placementmemory.Handler) *vectorWorld {
 	t.Helper()
-	v := &vectorWorld{step: s, agents: &agents{}}
+	v := &vectorWorld{step: s, agents: &conductortest.Agents{}}
 	var err error
 	if strings.Contains(s.Step, "agent") {
-		v.agents.err = &rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "RuntimeError"}, Message: "mdev fail"}
+		v.agents.Err = &rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "RuntimeError"}, Message: "mdev fail"}
 	}
 	file := filepath.Join(testutil.MemoryDir(t), "cyborg.sqlite")
 	if v.store, err = store.Connect(t.Context(), store.Config{URL: "sqlite:///" + file, Unsynced: true}); err != nil {
@@ -161,7 +162,7 @@ func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementmemo
 	if v.db, err = sql.Open("sqlite", file); err != nil {
 		t.Fatal(err)
 	}
-	before.load(t, v.db)
+	before.Load(t, v.db)
 	// The recorder took its handles just before each step. With their recorded times, they would count as leaked or orphaned.
 	for _, update := range []string{
 		"UPDATE attach_handles SET updated_at = ? WHERE in_use", "UPDATE extended_accelerator_requests SET updated_at = ? WHERE state = 'Bound'",
@@ -170,16 +171,16 @@ func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementmemo
 		testutil.Must(t, err)
 	}
 	hooks := controlplane.Hooks{
-		Agents: replaceWith[conductor.Agents](v.agents), Images: replaceWith[conductor.Images](v), Notifier: replaceWith[conductor.Notifier](v.notifier()),
+		Agents: conductortest.ReplaceWith[conductor.Agents](v.agents), Images: conductortest.ReplaceWith[conductor.Images](v), Notifier: conductortest.ReplaceWith[conductor.Notifier](v.notifier()),
 	}
-	started, err := startPlane(controlplane.Dependencies{Store: v.store, Hooks: hooks}, placementmemory.Client(p).Transport, "http://placement.invalid", "http://nova.invalid",
+	started, err := conductortest.StartPlane(controlplane.Dependencies{Store: v.store, Hooks: hooks}, placementmemory.Client(p).Transport, "http://placement.invalid", "http://nova.invalid",
 		"[conductor]\nsweep_interval = 86400\n")
 	testutil.Must(t, err)
-	v.stop = started.stop
+	v.stop = started.Stop
 	registry, err := cyborg.NewRegistry()
 	testutil.Must(t, err)
 	wire := cyborgrpc.NewWire(registry)
-	client := rpc.NewClient(started.bus, rpc.ClientConfig{Serializer: wire}) // leaves exceptions undecoded, as they were recorded
+	client := rpc.NewClient(started.Bus, rpc.ClientConfig{Serializer: wire}) // leaves exceptions undecoded, as they were recorded
 	t.Cleanup(func() { testutil.Must(t, client.Close(context.Background())) })
 	v.remote = rpc.Remote{Client: client, Target: rpc.Target{Topic: cyborgrpc.ConductorTopic}}
 	v.conductor, err = cyborgrpc.NewConductorAPI(client, wire, cyborgrpc.DefaultLimits())
@@ -260,7 +261,7 @@ func (v *vectorWorld) effects() (lines []string) {
 	for _, e := range v.events {
 		lines = append(lines, eventLine(e))
 	}
-	for _, c := range v.agents.calls {
+	for _, c := range v.agents.Calls {
 		if what, info, ok := strings.Cut(c, "{"); ok && strings.HasPrefix(what, "program") && v.step.Agent != nil {
 			lines = append(lines, "agent "+what+compact([]byte("{"+info)))
 		}
@@ -270,12 +271,3 @@ func (v *vectorWorld) effects() (lines []string) {
 
 // vectorCall repeats a recorded call.
 type vectorCall func(*testing.T, *vectorWorld) error
-
-func patches(uuids []string, op string) cyborgrpc.ARQPatches {
-	value := "x"
-	var out cyborgrpc.ARQPatches
-	for _, id := range uuids {
-		out = append(out, cyborgrpc.ARQPatch{UUID: id, Ops: []cyborgrpc.PatchOp{{Path: "/hostname", Op: op, Value: &value}}})
-	}
-	return out
-}

@@ -3,7 +3,6 @@ package conductor_test
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -128,45 +127,4 @@ func (s *vectorStep) setup(t *testing.T, h *memory.Handler) {
 			}
 		}
 	}
-}
-
-// placementLines returns the contents of a Placement, without generations.
-func placementLines(t *testing.T, p *reconciletest.Placement) (lines []string) {
-	t.Helper()
-	names := map[string]string{"": "none"}
-	for _, q := range p.Providers("", "", "") {
-		names[q.UUID] = q.Name
-	}
-	for _, q := range p.Providers("", "", "") {
-		lines = append(lines, fmt.Sprintf("provider %s %s: parent %s", q.Name, q.UUID, names[q.Parent]))
-		inventories, _, err := p.Inventories(q.UUID)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for class, v := range inventories {
-			lines = append(lines, fmt.Sprintf("inventory %s %s: total=%d reserved=%d max_unit=%d min_unit=%d step_size=%d allocation_ratio=%g",
-				q.Name, class, v.Total, v.Reserved, v.MaxUnit, v.MinUnit, v.StepSize, v.AllocationRatio))
-		}
-		traits, _, err := p.ProviderTraits(q.UUID)
-		if err != nil {
-			t.Fatal(err)
-		}
-		slices.Sort(traits)
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("traits %s: %s", q.Name, strings.Join(traits, " "))))
-		consumers, _, err := p.ProviderAllocations(q.UUID)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for consumer, resources := range consumers {
-			lines = append(lines, fmt.Sprintf("allocation %s: %s %v", q.Name, consumer, resources))
-		}
-	}
-	for _, name := range p.CustomTraits() {
-		lines = append(lines, "custom trait "+name)
-	}
-	for _, name := range p.CustomClasses() {
-		lines = append(lines, "custom class "+name)
-	}
-	slices.Sort(lines)
-	return lines
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
@@ -71,7 +72,7 @@ func (d vectorDevice) object() *cyborg.DriverDevice {
 }
 
 // reportCall returns a step's report. It infers the host, and any unrecorded devices, from the step's effects.
-func reportCall(s *vectorStep, after tables) vectorCall {
+func reportCall(s *vectorStep, after conductortest.Tables) vectorCall {
 	host := ""
 	for _, r := range s.Placement {
 		if u, err := url.Parse(r.Path); err == nil && u.Query().Get("name") != "" {
@@ -91,48 +92,48 @@ func reportCall(s *vectorStep, after tables) vectorCall {
 		for i, d := range devices {
 			objects[i] = d.object()
 		}
-		return v.conductor.ReportData(as(t, true, ""), host, objects)
+		return v.conductor.ReportData(conductortest.NewContext(t, true, ""), host, objects)
 	}
 }
 
 // reportedBy reconstructs the report that produced a host's rows.
-func reportedBy(ts tables, host string) (out []vectorDevice) {
+func reportedBy(ts conductortest.Tables, host string) (out []vectorDevice) {
 	text := func(r map[string]any, column string) *string {
 		if r[column] == nil {
 			return nil
 		}
-		s := plain(r[column])
+		s := conductortest.FormatValue(r[column])
 		return &s
 	}
 	for _, d := range ts["devices"] {
-		if plain(d["hostname"]) != host {
+		if conductortest.FormatValue(d["hostname"]) != host {
 			continue
 		}
 		device := vectorDevice{
-			Type: plain(d["type"]), Vendor: plain(d["vendor"]), Model: plain(d["model"]),
+			Type: conductortest.FormatValue(d["type"]), Vendor: conductortest.FormatValue(d["vendor"]), Model: conductortest.FormatValue(d["model"]),
 			StdBoardInfo: text(d, "std_board_info"), VendorBoardInfo: text(d, "vendor_board_info"),
 		}
 		for _, c := range ts["controlpath_ids"] {
-			if plain(c["device_id"]) == plain(d["id"]) {
-				device.Cpid = [2]string{plain(c["cpid_type"]), plain(c["cpid_info"])}
+			if conductortest.FormatValue(c["device_id"]) == conductortest.FormatValue(d["id"]) {
+				device.Cpid = [2]string{conductortest.FormatValue(c["cpid_type"]), conductortest.FormatValue(c["cpid_info"])}
 			}
 		}
 		for _, p := range ts["deployables"] {
-			if plain(p["device_id"]) != plain(d["id"]) {
+			if conductortest.FormatValue(p["device_id"]) != conductortest.FormatValue(d["id"]) {
 				continue
 			}
-			offer := vectorOffer{Name: plain(p["name"]), DriverName: text(p, "driver_name")}
-			if _, err := fmt.Sscan(plain(p["num_accelerators"]), &offer.NumAccelerators); err != nil {
+			offer := vectorOffer{Name: conductortest.FormatValue(p["name"]), DriverName: text(p, "driver_name")}
+			if _, err := fmt.Sscan(conductortest.FormatValue(p["num_accelerators"]), &offer.NumAccelerators); err != nil {
 				continue
 			}
 			for _, a := range ts["attributes"] {
-				if plain(a["deployable_id"]) == plain(p["id"]) {
-					offer.Attributes = append(offer.Attributes, [2]string{plain(a["key"]), plain(a["value"])})
+				if conductortest.FormatValue(a["deployable_id"]) == conductortest.FormatValue(p["id"]) {
+					offer.Attributes = append(offer.Attributes, [2]string{conductortest.FormatValue(a["key"]), conductortest.FormatValue(a["value"])})
 				}
 			}
 			for _, h := range ts["attach_handles"] {
-				if plain(h["deployable_id"]) == plain(p["id"]) {
-					offer.Handles = append(offer.Handles, vectorHandle{Type: plain(h["attach_type"]), Info: plain(h["attach_info"])})
+				if conductortest.FormatValue(h["deployable_id"]) == conductortest.FormatValue(p["id"]) {
+					offer.Handles = append(offer.Handles, vectorHandle{Type: conductortest.FormatValue(h["attach_type"]), Info: conductortest.FormatValue(h["attach_info"])})
 				}
 			}
 			device.Deployables = append(device.Deployables, offer)
@@ -144,10 +145,10 @@ func reportedBy(ts tables, host string) (out []vectorDevice) {
 
 // reportRows returns the rows before and after a recorded report, including the handles that the recorder had
 // allocated.
-func (f *flow) reportRows(i int) (before, after tables) {
-	before, after = tables{}, f.steps[i].Rows
+func (f *flow) reportRows(i int) (before, after conductortest.Tables) {
+	before, after = conductortest.Tables{}, f.steps[i].Rows
 	if i > 0 {
-		before = f.steps[i-1].Rows.clone()
+		before = f.steps[i-1].Rows.Clone()
 	}
 	setup := f.steps[i].Setup
 	if setup == nil {
@@ -158,7 +159,7 @@ func (f *flow) reportRows(i int) (before, after tables) {
 		return before, after
 	}
 	for _, h := range before["attach_handles"] {
-		if strings.Contains(m[1], plain(h["attach_info"])) {
+		if strings.Contains(m[1], conductortest.FormatValue(h["attach_info"])) {
 			h["in_use"] = 1
 		}
 	}

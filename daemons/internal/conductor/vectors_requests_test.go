@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
 // rows returns the rows before and after a step.
-func (f *flow) rows(t *testing.T, i int) (before, after tables) {
+func (f *flow) rows(t *testing.T, i int) (before, after conductortest.Tables) {
 	t.Helper()
 	if f.steps[i].Rows != nil {
 		return f.reportRows(i)
@@ -36,7 +37,7 @@ func (f *flow) rows(t *testing.T, i int) (before, after tables) {
 		before["device_profiles"] = after["device_profiles"]
 	}
 	if again := regexp.MustCompile("agent_error|not_found|dashes"); again.MatchString(f.steps[i].Step) {
-		for _, ts := range []tables{before, after} { // the recorder had cleared it
+		for _, ts := range []conductortest.Tables{before, after} { // the recorder had cleared it
 			for _, p := range ts["deployables"] {
 				p["bitstream_id"] = nil
 			}
@@ -49,7 +50,7 @@ func (f *flow) rows(t *testing.T, i int) (before, after tables) {
 }
 
 // unbound handles a recorded step that both creates and binds ARQs. It adds those ARQs to the initial rows in "before".
-func (f *flow) unbound(before, after tables) {
+func (f *flow) unbound(before, after conductortest.Tables) {
 	const table = "extended_accelerator_requests"
 	for _, q := range after[table] {
 		if slices.ContainsFunc(before[table], func(p map[string]any) bool { return p["uuid"] == q["uuid"] }) {
@@ -65,10 +66,12 @@ func (f *flow) unbound(before, after tables) {
 }
 
 // requestRows completes a step's rows; the recordings have only some columns of devices and deployables.
-func (f *flow) requestRows(i int) tables {
+func (f *flow) requestRows(i int) conductortest.Tables {
 	s := &f.steps[i]
-	at := func(id any) string { return fmt.Sprintf("00000000-0000-4000-8000-%012v", plain(id)) }
-	ts := tables{"extended_accelerator_requests": cloneRows(s.Requests), "attach_handles": cloneRows(s.Handles), "deployables": f.offers(i)}
+	at := func(id any) string {
+		return fmt.Sprintf("00000000-0000-4000-8000-%012v", conductortest.FormatValue(id))
+	}
+	ts := conductortest.Tables{"extended_accelerator_requests": cloneRows(s.Requests), "attach_handles": cloneRows(s.Handles), "deployables": f.offers(i)}
 	for _, d := range s.Devices {
 		ts["devices"] = append(ts["devices"], map[string]any{
 			"id": d["id"], "uuid": at(d["id"]), "type": "FPGA", "vendor": "0xABCD", "model": "m1", "std_board_info": "{}", "vendor_board_info": "vb",
@@ -78,17 +81,17 @@ func (f *flow) requestRows(i int) tables {
 	for _, p := range ts["deployables"] {
 		id, bus := p["id"], ""
 		for _, h := range ts["attach_handles"] {
-			if plain(h["deployable_id"]) == plain(id) {
+			if conductortest.FormatValue(h["deployable_id"]) == conductortest.FormatValue(id) {
 				h["cpid_id"] = p["device_id"]
-				bus = busOf.FindStringSubmatch(plain(h["attach_info"]))[1]
+				bus = busOf.FindStringSubmatch(conductortest.FormatValue(h["attach_info"]))[1]
 			}
 		}
 		ts["controlpath_ids"] = append(ts["controlpath_ids"], map[string]any{
-			"id": p["device_id"], "uuid": at("1" + plain(p["device_id"])), "device_id": p["device_id"], "cpid_type": "PCI",
+			"id": p["device_id"], "uuid": at("1" + conductortest.FormatValue(p["device_id"])), "device_id": p["device_id"], "cpid_type": "PCI",
 			"cpid_info": `{"bus": "` + bus + `", "device": "00", "domain": "0000", "function": "0"}`, "created_at": recordedAt,
 		})
 		for k, a := range attributesOf[f.file] {
-			n := plain(id) + fmt.Sprint(k)
+			n := conductortest.FormatValue(id) + fmt.Sprint(k)
 			ts["attributes"] = append(ts["attributes"], map[string]any{
 				"id": n, "uuid": at("2" + n), "deployable_id": id, "key": a[0], "value": a[1], "created_at": recordedAt,
 			})
@@ -126,15 +129,15 @@ func (f *flow) offers(i int) (out []map[string]any) {
 			if j > i {
 				p["bitstream_id"] = nil
 			}
-			if _, known := recorded[plain(p["id"])]; !known || j <= i {
-				recorded[plain(p["id"])] = p
+			if _, known := recorded[conductortest.FormatValue(p["id"])]; !known || j <= i {
+				recorded[conductortest.FormatValue(p["id"])] = p
 			}
 		}
 	}
 	var ids []string
 	count := map[string]int{}
 	for _, h := range f.steps[i].Handles {
-		id := plain(h["deployable_id"])
+		id := conductortest.FormatValue(h["deployable_id"])
 		if count[id]++; count[id] == 1 {
 			ids = append(ids, id)
 		}
@@ -157,7 +160,7 @@ func (f *flow) offers(i int) (out []map[string]any) {
 func (f *flow) provider(id string) any {
 	for j := range f.steps {
 		for _, q := range f.steps[j].Requests {
-			if plain(q["deployable_id"]) == id && q["device_rp_uuid"] != nil {
+			if conductortest.FormatValue(q["deployable_id"]) == id && q["device_rp_uuid"] != nil {
 				return q["device_rp_uuid"]
 			}
 		}
@@ -189,7 +192,7 @@ func (f *flow) profiles(i int) (out []map[string]any) {
 	seen := map[string]bool{}
 	for j := range f.steps {
 		for _, q := range f.steps[j].Requests {
-			if id := plain(q["device_profile_id"]); !seen[id] {
+			if id := conductortest.FormatValue(q["device_profile_id"]); !seen[id] {
 				seen[id] = true
 				out = append(out, map[string]any{
 					"id": id, "uuid": fmt.Sprintf("00000000-0000-4000-a000-%012s", id), "name": "p" + id,
@@ -202,24 +205,24 @@ func (f *flow) profiles(i int) (out []map[string]any) {
 }
 
 // offerAll puts the deployables into Placement.
-func offerAll(t *testing.T, h *memory.Handler, ts tables) {
+func offerAll(t *testing.T, h *memory.Handler, ts conductortest.Tables) {
 	t.Helper()
 	for _, p := range ts["deployables"] {
-		id, class, traits := plain(p["rp_uuid"]), "", []string{}
+		id, class, traits := conductortest.FormatValue(p["rp_uuid"]), "", []string{}
 		if p["rp_uuid"] == nil || id == reconcile.ProviderUUID("h4hostb_FakeDevice") {
 			continue // belongs to another host
 		}
 		for _, a := range ts["attributes"] {
 			switch {
-			case plain(a["deployable_id"]) != plain(p["id"]):
-			case plain(a["key"]) == "rc":
-				class = plain(a["value"])
+			case conductortest.FormatValue(a["deployable_id"]) != conductortest.FormatValue(p["id"]):
+			case conductortest.FormatValue(a["key"]) == "rc":
+				class = conductortest.FormatValue(a["value"])
 			default:
-				traits = append(traits, plain(a["value"]))
+				traits = append(traits, conductortest.FormatValue(a["value"]))
 			}
 		}
 		inventory := reconciletest.NewResourceInventory()
-		if _, err := fmt.Sscan(plain(p["num_accelerators"]), &inventory.Total); err != nil {
+		if _, err := fmt.Sscan(conductortest.FormatValue(p["num_accelerators"]), &inventory.Total); err != nil {
 			t.Fatal(err)
 		}
 		inventory.MaxUnit = inventory.Total
@@ -233,7 +236,7 @@ func offerAll(t *testing.T, h *memory.Handler, ts tables) {
 				t.Fatal(err)
 			}
 		}
-		_, err := h.Placement.CreateProvider(id, plain(p["name"]), vectorRoots["h4host"])
+		_, err := h.Placement.CreateProvider(id, conductortest.FormatValue(p["name"]), vectorRoots["h4host"])
 		if err == nil {
 			_, err = h.Placement.PutInventories(id, 0, map[string]reconciletest.ResourceInventory{class: inventory}, true)
 		}

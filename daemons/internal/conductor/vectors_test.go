@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/internal/recorded"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
@@ -33,19 +34,19 @@ var vectorFiles = []string{"report_data_flow", "report_data_edge_cases", "arq_fl
 
 // vectorStep is one recorded call of the Python conductor and its result.
 type vectorStep struct {
-	Step      string           `json:"step"`
-	Setup     *string          `json:"setup"`
-	Input     []vectorDevice   `json:"input"`
-	Error     *string          `json:"error"`
-	Placement []vectorRequest  `json:"placement_calls"`
-	Rows      tables           `json:"rows_after"`
-	Nova      []vectorNova     `json:"nova_calls"`
-	Requests  []map[string]any `json:"arq_rows"`
-	Handles   []map[string]any `json:"attach_handles"`
-	Devices   []map[string]any `json:"devices"`
-	Offers    []map[string]any `json:"deployables"`
-	Profiles  []map[string]any `json:"row"`
-	Agent     json.RawMessage  `json:"agent_calls"`
+	Step      string               `json:"step"`
+	Setup     *string              `json:"setup"`
+	Input     []vectorDevice       `json:"input"`
+	Error     *string              `json:"error"`
+	Placement []vectorRequest      `json:"placement_calls"`
+	Rows      conductortest.Tables `json:"rows_after"`
+	Nova      []vectorNova         `json:"nova_calls"`
+	Requests  []map[string]any     `json:"arq_rows"`
+	Handles   []map[string]any     `json:"attach_handles"`
+	Devices   []map[string]any     `json:"devices"`
+	Offers    []map[string]any     `json:"deployables"`
+	Profiles  []map[string]any     `json:"row"`
+	Agent     json.RawMessage      `json:"agent_calls"`
 
 	hasInput bool
 	odd      error // set if the step could not be fully decoded
@@ -94,7 +95,7 @@ func TestDBVectors(t *testing.T) {
 				defer recorded.Guard(t)
 				want, got := flow.mustPlay(t, placement, i)
 				played = true
-				found[name] = difference(want, got)
+				found[name] = conductortest.DiffLines(want, got)
 				if !slices.Equal(found[name], listed[name]) && !*update {
 					t.Errorf("differences from Python Cyborg (-) do not match testdata/differences.txt:\n%s", strings.Join(found[name], "\n"))
 				}
@@ -236,30 +237,9 @@ func TestUnreadableRecordedStepsFailAlone(t *testing.T) {
 	}
 }
 
-// difference lists the lines that only one side has, prefixed with "- " for Python Cyborg and "+ " for this conductor.
-func difference(want, got []string) (diff []string) {
-	more := map[string]int{} // Python Cyborg's count of each line minus ours
-	for _, line := range want {
-		more[line]++
-	}
-	for _, line := range got {
-		more[line]--
-	}
-	for line, n := range more {
-		for ; n > 0; n-- {
-			diff = append(diff, "- "+line)
-		}
-		for ; n < 0; n++ {
-			diff = append(diff, "+ "+line)
-		}
-	}
-	slices.SortFunc(diff, func(a, b string) int { return strings.Compare(a[2:]+a[:1], b[2:]+b[:1]) })
-	return diff
-}
-
 func TestDifferenceCountsLines(t *testing.T) {
 	t.Parallel()
-	got := difference([]string{"a", "a", "b", "c"}, []string{"c", "b", "a", "b"})
+	got := conductortest.DiffLines([]string{"a", "a", "b", "c"}, []string{"c", "b", "a", "b"})
 	if want := []string{"- a", "+ b"}; !slices.Equal(got, want) {
 		t.Errorf("difference() = %q, want %q", got, want)
 	}

@@ -18,7 +18,7 @@ func TestWaitingBindsHoldNoConnection(t *testing.T) {
 		w.Must(w.remote.ReportData(w.Context(), hostname, all))
 		var waiting atomic.Int32
 		arrived, answer := make(chan struct{}), make(chan struct{})
-		w.agents.during = func() {
+		w.agents.During = func() {
 			if waiting.Add(1) == binds {
 				close(arrived)
 			}

@@ -1,7 +1,6 @@
 package conductor_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/controlplane"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor/conductortest"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -22,7 +22,6 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
-	"github.com/go-cyborg/cyborg/rpc"
 )
 
 func TestMain(m *testing.M) {
@@ -37,15 +36,12 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// repairJobs are the conductor's jobs that complete interrupted work.
-var repairJobs = []string{"schedule-erases", "fail-abandoned-binds", "send-events", "resolve-operations", "remind-agents", "free-leaked-handles"}
-
 // world is a cloud in which the test plays the agent and the API: it sends their RPC calls, and scripts the agent's
 // replies. Leases are renewed periodically, and all other jobs run only when the test asks.
 type world struct {
 	*testcloud.Cloud
 	host    *testcloud.Host
-	agents  *agents
+	agents  *conductortest.Agents
 	remote  *cyborgrpc.ConductorAPI
 	reports map[string][]*cyborg.DriverDevice // the last one of each host
 }
@@ -61,8 +57,8 @@ type setup struct {
 }
 
 func (s setup) processOptions() testcloud.ProcessOptions {
-	s.hooks.Agents = replaceWith(s.agents)
-	s.hooks.Images = replaceWith[conductor.Images](images{})
+	s.hooks.Agents = conductortest.ReplaceWith(s.agents)
+	s.hooks.Images = conductortest.ReplaceWith[conductor.Images](images{})
 	s.hooks.Now = func() time.Time { return time.Now().Add(s.clockAhead) }
 	return testcloud.ProcessOptions{
 		Config: s.config, Periodic: []string{"renew-leases"},
@@ -74,7 +70,7 @@ func (s setup) processOptions() testcloud.ProcessOptions {
 // run runs a parallel test in a new world.
 func run(t *testing.T, s setup, test func(*world)) {
 	t.Helper()
-	w := &world{agents: &agents{}, reports: map[string][]*cyborg.DriverDevice{}}
+	w := &world{agents: &conductortest.Agents{}, reports: map[string][]*cyborg.DriverDevice{}}
 	if s.agents == nil {
 		s.agents = w.agents
 	}
@@ -89,7 +85,7 @@ func run(t *testing.T, s setup, test func(*world)) {
 // finish does what Nova and the agents would do next: the servers, whose ARQs the tests bind without allocations, are
 // deleted, and each host reports again. The cloud must then be consistent.
 func (w *world) finish() {
-	w.agents.err, w.agents.during = nil, nil
+	w.agents.Err, w.agents.During = nil, nil
 	w.Must(w.Placement.PostAllocations(map[string]reconciletest.NewAllocation{instance: {Unchecked: true}}))
 	requests, err := w.Store.Requests(w.Context(), store.RequestFilter{})
 	w.Must(err)
@@ -112,7 +108,7 @@ func (w *world) runJobs(names ...string) (err error) {
 	return err
 }
 
-func (w *world) sweep() error { return w.runJobs(repairJobs...) }
+func (w *world) sweep() error { return w.runJobs(conductortest.ListRepairJobs()...) }
 
 // expireLeases makes all leases expire according to the database's clock.
 func (w *world) expireLeases() {
@@ -154,7 +150,7 @@ func (w *world) device() reconcile.Device { return w.host.Inventory().Devices[0]
 
 // dump returns the contents of the database and Placement, without ids, times and UUIDs.
 func (w *world) dump() []string {
-	return append(dumpRows(w.T, w.DB).lines(nil), placementLines(w.T, w.Placement)...)
+	return append(conductortest.DumpRows(w.T, w.DB).Lines(nil), conductortest.DumpPlacement(w.T, w.Placement)...)
 }
 
 // events returns the events that Nova has accepted.
@@ -170,10 +166,4 @@ func (w *world) allocate(provider string, units int) {
 	w.Helper()
 	amounts := map[string]map[string]int{provider: {"CUSTOM_PCI": units}}
 	w.Must(w.Placement.PutAllocations(instance, nil, reconciletest.Consumer{Project: "tenant", User: "u", Allocations: amounts}))
-}
-
-// as returns a caller's context.
-func as(t *testing.T, admin bool, project string) context.Context {
-	t.Helper()
-	return rpc.WithRequest(t.Context(), &rpc.RequestContext{IsAdmin: admin, IsAdminProject: true, ProjectID: project})
 }

@@ -64,7 +64,7 @@ func TestUnreadableStatusHidesNoGuestAndIsRewrittenByAnUnchangedHost(t *testing.
 		b.NewServer().DefineGuestWith(b.Host, scene.OnBus("1b"))
 		b.Pass(5 * time.Minute)
 		b.Exec(damageStatus)
-		wantRefusedBind(b.Cloud, b.At("1b"))
+		scene.WantRefusedBind(b.Cloud, b.At("1b"))
 
 		b.Pass(time.Minute)
 		b.WantFree("2b")

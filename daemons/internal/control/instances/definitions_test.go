@@ -31,16 +31,6 @@ func wantFree(c *testcloud.Cloud, situation string, free int, providers ...testc
 	}
 }
 
-// wantRefusedBind checks that a new server does not get a provider, even if the scheduler has chosen it.
-func wantRefusedBind(c *testcloud.Cloud, p testcloud.Provider) {
-	c.Helper()
-	s := c.NewServer()
-	if s.Bind(p) == nil {
-		c.Errorf("%s was bound to another server", p.Name)
-	}
-	c.Must(s.DeleteARQs())
-}
-
 func TestDefinitionWithoutARQWithholdsItsFunctionsFromTheFirstReport(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		h, foreign := c.NewHost("cn1", testcloud.StandardHardware()), c.NewServer()
@@ -61,7 +51,7 @@ func TestDefinitionWithoutARQWithholdsItsFunctionsFromTheFirstReport(t *testing.
 		c.PlacementAPI.SetFault(nil)
 		wantFree(c, "defined", 0, taken...)
 		for _, p := range taken {
-			wantRefusedBind(c, p)
+			scene.WantRefusedBind(c, p)
 		}
 		c.Boot(h.Provider(testcloud.VirtualFunction2)).Delete()
 		if out := c.Manage("host", "show", h.Name); !strings.Contains(out.Stdout, "virsh undefine --keep-nvram "+foreign.ID) {
@@ -89,7 +79,7 @@ func TestDefinitionWithholdsCardOnHostWithoutConflicts(t *testing.T) {
 		c.NewServer().DefineGuestWith(h, card.Address)
 		c.Pass(reportTime)
 		wantFree(c, "defined", 0, card)
-		wantRefusedBind(c, card)
+		scene.WantRefusedBind(c, card)
 
 		h.StopAgent()
 		c.Pass(10 * time.Minute)
@@ -174,7 +164,7 @@ func TestDefinitionThatOutlastsItsARQsWithholdsTheCard(t *testing.T) {
 
 		source.Host.StartAgent()
 		wantFree(c, "after the first report of the source", 0, source)
-		wantRefusedBind(c, source)
+		scene.WantRefusedBind(c, source)
 		s.Delete()
 		wantFree(c, "after the delete", 1, target)
 		c.Pass(reportTime)
@@ -227,7 +217,7 @@ func TestStoredDefinitionOfADeletedServerRefusesBindsUntilTheNextReport(t *testi
 
 		s.Delete()
 		wantFree(c, "before a sweep", 1, card)
-		wantRefusedBind(c, card)
+		scene.WantRefusedBind(c, card)
 		c.Pass(10 * time.Second)
 		wantFree(c, "after a sweep", 0, card)
 		c.Pass(reportTime)

@@ -100,7 +100,7 @@ func TestReplacementOfADriveSurvivesARestore(t *testing.T) {
 				addresses := slices.Sorted(slices.Values([]string{c.address, healthyBay}))
 				newData := bytes.Repeat([]byte("a later posting."), 32)
 				b.CompleteRecords(s)
-				plugBlankDrive(b, c.address)
+				scene.PlugBlankDrive(b, c.address)
 				restore := b.Backup()
 				restorePlacement := b.BackupPlacement()
 				b.ReplaceAt(failedBay)
@@ -200,12 +200,12 @@ func TestMistypedDeviceUndoesNoReplacement(t *testing.T) {
 }
 
 func TestRestoreKeepsAReplacementByASecondVGPUOfOneCard(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
-		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent), b.Host.Provider(secondMdevParent))
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
+		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent), b.Host.Provider(scene.SecondMdevParent))
 		b.CompleteRecords(s)
 		restore := b.Backup()
-		b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
-		b.WantRestart(s, secondMdevParent, secondMdevParent)
+		b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent, scene.SecondMdevParent)
 		next := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		restore()
 		b.Pass(3 * time.Minute)
@@ -215,19 +215,19 @@ func TestRestoreKeepsAReplacementByASecondVGPUOfOneCard(t *testing.T) {
 		}
 		b.MustManage("arq", "restore", s.ID)
 		next.Delete()
-		b.WantRestart(s, secondMdevParent, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent, scene.SecondMdevParent)
 	})
 }
 
 func TestRestoreNoticesAReplacedVGPUWithoutPlacementsEvidence(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		oldMdev := s.ARQs()[0].Handle.UUID
 		b.CompleteRecords(s)
 		restore := b.Backup()
 		restorePlacement := b.BackupPlacement()
-		b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
-		b.WantRestart(s, secondMdevParent)
+		b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 		mdev := s.ARQs()[0].Handle.UUID
 		next := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		next.DefineGuestWith(b.Host, oldMdev) // a bind takes any free handle
@@ -238,7 +238,7 @@ func TestRestoreNoticesAReplacedVGPUWithoutPlacementsEvidence(t *testing.T) {
 		b.WantRestoreError("has since gone to instance "+next.ID, s)
 		b.MustManage("arq", "restore", s.ID, "--device", mdev)
 		b.MustManage("arq", "restore", "--all")
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 		b.WantRestart(next, testcloud.MdevParent)
 	})
 }

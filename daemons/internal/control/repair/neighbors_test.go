@@ -35,15 +35,8 @@ func takeRecordedVGPU(b scene.Bay) *testcloud.Server {
 	return s
 }
 
-func wantDifferentVGPUs(b scene.Bay, first, second *testcloud.Server) {
-	b.Helper()
-	if mdev := first.ARQs()[0].Handle.UUID; mdev == second.ARQs()[0].Handle.UUID {
-		b.Errorf("both servers have vGPU %s", mdev)
-	}
-}
-
 func TestSubstituteVGPUIsInNoOtherDefinition(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		s, others := loseARQOnFullCard(b)
 		takeRecordedVGPU(b)
@@ -58,12 +51,12 @@ func TestSubstituteVGPUIsInNoOtherDefinition(t *testing.T) {
 		b.Pass(3 * time.Minute)
 		b.MustManage("arq", "restore", s.ID)
 		b.MustManage("arq", "restore", newer.ID)
-		wantDifferentVGPUs(b, s, newer)
+		scene.WantDifferentVGPUs(b, s, newer)
 	})
 }
 
 func TestStoppedServerLeavesItsRecordedVGPUToANewerServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		restore := b.Backup()
 		newer := takeRecordedVGPU(b)
@@ -74,28 +67,28 @@ func TestStoppedServerLeavesItsRecordedVGPUToANewerServer(t *testing.T) {
 
 		b.MustManage("arq", "restore", s.ID)
 		b.MustManage("arq", "restore", newer.ID, "--device", recorded)
-		wantDifferentVGPUs(b, s, newer)
+		scene.WantDifferentVGPUs(b, s, newer)
 		b.WantRestart(s, testcloud.MdevParent)
 	})
 }
 
 func TestVGPUInAnOutdatedDefinitionReturnsToItsServer(t *testing.T) {
 	for name, prepare := range map[string]func(b scene.Bay, s, moved *testcloud.Server){
-		"the server runs on it":       func(b scene.Bay, s, _ *testcloud.Server) { setRunning(b, s) },
+		"the server runs on it":       func(b scene.Bay, s, _ *testcloud.Server) { scene.SetRunning(b, s) },
 		"the other server is stopped": func(scene.Bay, *testcloud.Server, *testcloud.Server) {},
 		"the other server restarts": func(b scene.Bay, s, moved *testcloud.Server) {
-			setRunning(b, moved)
+			scene.SetRunning(b, moved)
 			b.WantRestoreError("restore or hard-reboot instance "+moved.ID, s)
 			moved.DefineGuest(b.Host)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+			scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 				s, _ := loseARQOnFullCard(b)
 				probe := b.Boot(b.Host.Provider(testcloud.MdevParent)) // gets the only free vGPU
 				recorded := probe.ARQs()[0].Handle.UUID
 				probe.Delete()
-				moved := b.BootStopped(b.Host.Provider(secondMdevParent))
+				moved := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
 				moved.DefineGuestWith(b.Host, recorded)
 				b.Pass(3 * time.Minute)
 
@@ -108,7 +101,7 @@ func TestVGPUInAnOutdatedDefinitionReturnsToItsServer(t *testing.T) {
 }
 
 func TestVGPUIsNotBoundAgainWhileANewerServerIsUnidentified(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		restore := b.Backup()
 		newer := b.Boot(b.Host.Provider(testcloud.MdevParent)) // has no definition
@@ -120,12 +113,12 @@ func TestVGPUIsNotBoundAgainWhileANewerServerIsUnidentified(t *testing.T) {
 		b.WantRestoreError("instance "+newer.ID+" has a unit of", s)
 		b.MustManage("arq", "restore", newer.ID, "--device", mdev)
 		b.MustManage("arq", "restore", s.ID)
-		wantDifferentVGPUs(b, s, newer)
+		scene.WantDifferentVGPUs(b, s, newer)
 	})
 }
 
 func TestVGPUIsBoundAgainAfterAnUnknownConsumerIsRemoved(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		s, _ := loseARQOnFullCard(b)
 		unknown := b.NewServer()
@@ -140,7 +133,7 @@ func TestVGPUIsBoundAgainAfterAnUnknownConsumerIsRemoved(t *testing.T) {
 }
 
 func TestServersWithRecordsDoNotWaitForEachOther(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		first, servers := loseARQOnFullCard(b)
 		for _, s := range servers {
 			b.Must(s.DeleteARQs())
@@ -151,12 +144,12 @@ func TestServersWithRecordsDoNotWaitForEachOther(t *testing.T) {
 		for _, s := range servers {
 			b.MustManage("arq", "restore", s.ID)
 		}
-		wantDifferentVGPUs(b, servers[0], servers[1])
+		scene.WantDifferentVGPUs(b, servers[0], servers[1])
 	})
 }
 
 func TestSubstituteVGPUIsInNoRecordOfAnAllocatedServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		takeRecordedVGPU(b)
 		slices.SortFunc(others, func(p, q *testcloud.Server) int { return cmp.Compare(p.ARQs()[0].Handle.ID, q.ARQs()[0].Handle.ID) })
@@ -177,7 +170,7 @@ func TestSubstituteVGPUIsInNoRecordOfAnAllocatedServer(t *testing.T) {
 }
 
 func TestDefinitionOfADeletedNeighborDoesNotBlockARestore(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, _ := loseARQOnFullCard(b)
 		neighbor := takeRecordedVGPU(b)
 		mdev := neighbor.ARQs()[0].Handle.UUID
@@ -194,7 +187,7 @@ func TestDefinitionOfADeletedNeighborDoesNotBlockARestore(t *testing.T) {
 // addNeighborInError returns a powered-on server in ERROR that has lost its ARQ and its allocation.
 func addNeighborInError(b scene.Bay) *testcloud.Server {
 	neighbor := takeRecordedVGPU(b)
-	setRunning(b, neighbor)
+	scene.SetRunning(b, neighbor)
 	b.SetStatus(neighbor, "ERROR", "")
 	b.Must(neighbor.DeleteARQs())
 	b.Must(neighbor.Allocate())
@@ -203,11 +196,11 @@ func addNeighborInError(b scene.Bay) *testcloud.Server {
 }
 
 func TestRunningServerKeepsItsVGPUAgainstANeighborInError(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, _ := loseARQOnFullCard(b)
 		s.UndefineGuest() // a definition would decide by itself
 		neighbor := addNeighborInError(b)
-		setRunning(b, s)
+		scene.SetRunning(b, s)
 
 		b.MustManage("arq", "restore", s.ID)
 		neighbor.Delete()
@@ -216,12 +209,12 @@ func TestRunningServerKeepsItsVGPUAgainstANeighborInError(t *testing.T) {
 }
 
 func TestNeighborInErrorKeepsItsVGPUWhileItIsPoweredOn(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, _ := loseARQOnFullCard(b)
 		neighbor := addNeighborInError(b)
 
 		b.WantRestoreError(neighbor.ID, s)
-		setRunning(b, s)
+		scene.SetRunning(b, s)
 		b.SetStatus(s, "ERROR", "")
 		b.WantRestoreError(neighbor.ID, s)
 		b.SetStatus(neighbor, "SHUTOFF", "")
@@ -232,7 +225,7 @@ func TestNeighborInErrorKeepsItsVGPUWhileItIsPoweredOn(t *testing.T) {
 }
 
 func TestDefinitionOfAnUnknownGuestOccupiesAVGPU(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, _ := loseARQOnFullCard(b)
 		purged := b.Boot(b.Host.Provider(testcloud.MdevParent))
 		mdev := purged.ARQs()[0].Handle.UUID
@@ -249,7 +242,7 @@ func TestDefinitionOfAnUnknownGuestOccupiesAVGPU(t *testing.T) {
 }
 
 func TestUnitThatNeedsNoARQDoesNotBlockARestore(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		others[0].Delete()
 		b.Pass(3 * time.Minute)
@@ -265,14 +258,14 @@ func TestUnitThatNeedsNoARQDoesNotBlockARestore(t *testing.T) {
 }
 
 func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		b.CompleteRecords(b.BootStopped(card)) // puts the device profile into the backup
 		restore := b.Backup()
 		s := b.BootStopped(card)
 		free := s.ARQs()[0].Handle.UUID
 		owner := b.BootStopped(card)
-		setRunning(b, owner)
+		scene.SetRunning(b, owner)
 		third := b.BootStopped(card)
 		taken := third.ARQs()[0].Handle.UUID
 		contested := owner.ARQs()[0].Handle.UUID
@@ -283,22 +276,22 @@ func TestRebuildDoesNotTrustADefinitionThatAnotherGuestShares(t *testing.T) {
 		b.WantRestoreError("is also in the definition of server "+owner.ID, s)
 		b.SetStatus(owner, "ERROR", "") // its guest stays on
 		b.WantRestoreError("server "+owner.ID+" on the same host has one of its devices", s, "--device", contested)
-		setRunning(b, owner)
+		scene.SetRunning(b, owner)
 		b.WantRestoreError("server "+third.ID+" on the same host has one of its devices", s, "--device", taken)
 		const adviceWithoutStop = "give a free attach handle of the card with --device\n"
-		setRunning(b, third)
+		scene.SetRunning(b, third)
 		b.WantRestoreError(adviceWithoutStop, s, "--device", taken)
 		b.MustManage("arq", "restore", third.ID)
 		b.MustManage("arq", "restore", owner.ID)
 		b.WantRestoreError(adviceWithoutStop, s, "--device", contested)
 		b.MustManage("arq", "restore", s.ID, "--device", free)
-		wantDifferentVGPUs(b, s, owner)
+		scene.WantDifferentVGPUs(b, s, owner)
 		b.WantRestart(s, testcloud.MdevParent)
 	})
 }
 
 func TestOperatorCannotTakeTheVGPUOfARunningServerThatHasOnlyARecord(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		owner := b.BootStopped(card)
 		b.CompleteRecords(owner)
@@ -307,7 +300,7 @@ func TestOperatorCannotTakeTheVGPUOfARunningServerThatHasOnlyARecord(t *testing.
 		s := b.BootStopped(card)
 		s.DefineGuestWith(b.Host, contested)
 		restore()
-		setRunning(b, owner)
+		scene.SetRunning(b, owner)
 		b.Must(owner.DeleteARQs())
 		b.Pass(3 * time.Minute)
 

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
@@ -19,11 +18,6 @@ func moveVGPU(b scene.Bay, s *testcloud.Server, from, to string) (mdev string) {
 	return s.ARQs()[0].Handle.UUID
 }
 
-func setRunning(b scene.Bay, s *testcloud.Server) {
-	b.SetStatus(s, "ACTIVE", "")
-	b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.PowerState = nova.PowerRunning })
-}
-
 // backUpWithPlacement returns a function that restores both backups and waits for the host's report.
 func backUpWithPlacement(b scene.Bay) (restore func()) {
 	restoreDatabase := b.Backup()
@@ -36,13 +30,13 @@ func backUpWithPlacement(b scene.Bay) (restore func()) {
 }
 
 func TestRestoreWithoutABoundARQTakesNoVGPUOfAnotherServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
-		recorded := moveVGPU(b, s, testcloud.MdevParent, secondMdevParent)
+		recorded := moveVGPU(b, s, testcloud.MdevParent, scene.SecondMdevParent)
 		restore := backUpWithPlacement(b)
-		current := moveVGPU(b, s, secondMdevParent, testcloud.MdevParent)
-		rival := b.BootStopped(b.Host.Provider(secondMdevParent))
+		current := moveVGPU(b, s, scene.SecondMdevParent, testcloud.MdevParent)
+		rival := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
 		rival.DefineGuestWith(b.Host, recorded)
 		restore()
 		b.Must(s.DeleteARQs())
@@ -56,15 +50,15 @@ func TestRestoreWithoutABoundARQTakesNoVGPUOfAnotherServer(t *testing.T) {
 }
 
 func TestEarlierVGPUOfARunningServerIsWithheld(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
 		current := s.ARQs()[0].Handle.UUID
-		moveVGPU(b, s, testcloud.MdevParent, secondMdevParent)
+		moveVGPU(b, s, testcloud.MdevParent, scene.SecondMdevParent)
 		restore := backUpWithPlacement(b)
-		moveVGPU(b, s, secondMdevParent, testcloud.MdevParent)
+		moveVGPU(b, s, scene.SecondMdevParent, testcloud.MdevParent)
 		s.DefineGuestWith(b.Host, current) // the move picks a random vGPU, which can be the first one
-		setRunning(b, s)
+		scene.SetRunning(b, s)
 		restore()
 
 		b.WantRestoreError("its libvirt definition has mediated device "+current, s)
@@ -75,7 +69,7 @@ func TestEarlierVGPUOfARunningServerIsWithheld(t *testing.T) {
 }
 
 func TestOtherVGPUOfTheRecordedCardIsWithheld(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		s := b.BootStopped(card)
 		b.CompleteRecords(s)
@@ -98,11 +92,11 @@ func TestOtherVGPUOfTheRecordedCardIsWithheld(t *testing.T) {
 }
 
 func TestBoundHolderOfTheRecordedVGPUIsNoRival(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
-		newCard := b.Host.Provider(secondMdevParent)
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
+		newCard := b.Host.Provider(scene.SecondMdevParent)
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
-		b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+		b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
 		var fillers []*testcloud.Server // leave only the recorded vGPU for the next bind
 		for range newCard.Units().Free() {
 			fillers = append(fillers, b.Boot(newCard))
@@ -114,31 +108,31 @@ func TestBoundHolderOfTheRecordedVGPUIsNoRival(t *testing.T) {
 		b.Pass(3 * time.Minute)
 
 		b.MustManage("arq", "restore", s.ID)
-		wantDifferentVGPUs(b, s, holder)
-		b.WantRestart(s, secondMdevParent)
+		scene.WantDifferentVGPUs(b, s, holder)
+		b.WantRestart(s, scene.SecondMdevParent)
 	})
 }
 
 func TestHardRebootEndsTheRefusalOfAServerThatRunsOnItsOldVGPU(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
-		b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
-		setRunning(b, s)
+		b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
+		scene.SetRunning(b, s)
 
 		b.WantRestoreError("run openstack server reboot --hard "+s.ID, s)
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 		wantDisabled(b, testcloud.MdevParent, true) // only an operator enables it
 	})
 }
 
 func TestHolderOfTheSameVGPUIsARival(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
-		b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+		b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
 		shared := s.ARQs()[0].Handle
-		holder := b.BootStopped(b.Host.Provider(secondMdevParent))
+		holder := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
 		b.Exec("UPDATE extended_accelerator_requests SET attach_handle_id = ? WHERE instance_uuid = ?", shared.ID, holder.ID)
 		holder.DefineGuestWith(b.Host, shared.UUID)
 

@@ -16,7 +16,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
-	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
 const failedBay, healthyBay, spareBay, returnBay = "0000:01:00.0", "0000:02:00.0", "0000:03:00.0", "0000:04:00.0"
@@ -44,16 +43,11 @@ func runMirror(t *testing.T, test func(b scene.Bay, s *testcloud.Server, putBack
 	})
 }
 
-func plugBlankDrive(b scene.Bay, address string) {
-	b.Must(b.Host.Drives.Plug(address, nvmesim.Config{Serial: "NEW", SanitizeBlock: true, Steps: 3}))
-	b.Pass(5 * time.Minute)
-}
-
 func TestReplaceKeepsANewDriveInTheSameBayForTheServer(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, _ func()) {
 		old := b.Host.Provider(failedBay).Device().UUID
-		plugBlankDrive(b, failedBay)
+		scene.PlugBlankDrive(b, failedBay)
 		b.ReplaceAt(failedBay, "--dry-run")
 		b.Pass(3 * time.Minute)
 		if got := b.Host.Provider(failedBay).Device().UUID; got != old {
@@ -77,7 +71,7 @@ func TestReplaceKeepsANewDriveInTheSameBayForTheServer(t *testing.T) {
 func TestReplaceInTheSameSlotIsAuditedWithItsReason(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, _ func()) {
-		plugBlankDrive(b, failedBay)
+		scene.PlugBlankDrive(b, failedBay)
 		b.MustManage("device", "replace", "cn1", failedBay, "--reason", "ticket-4711")
 		b.WantRestart(s, failedBay, healthyBay)
 		b.WantProblem()
@@ -91,7 +85,7 @@ func TestReplaceEndsItsPromiseWithTheServer(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, _ func()) {
 		old := b.Host.Provider(failedBay).Device().UUID
-		plugBlankDrive(b, failedBay)
+		scene.PlugBlankDrive(b, failedBay)
 		wantReplaceError(b, "repeat the command", failedBay, "--wait", "0")
 		b.Pass(5 * time.Minute)
 		s.Delete()
@@ -105,16 +99,16 @@ func TestReplaceKeepsTheDataOfADriveThatReturns(t *testing.T) {
 	t.Parallel()
 	replacements := map[string]func(scene.Bay, *testcloud.Server){
 		"stored": func(b scene.Bay, _ *testcloud.Server) {
-			plugBlankDrive(b, spareBay)
+			scene.PlugBlankDrive(b, spareBay)
 			b.ReplaceAt(failedBay)
 		},
 		"long absent": func(b scene.Bay, _ *testcloud.Server) {
-			plugBlankDrive(b, spareBay)
+			scene.PlugBlankDrive(b, spareBay)
 			b.ReplaceAt(failedBay)
 			b.Pass(70 * time.Minute) // the erase of a missing drive would fail after an hour
 		},
 		"retired": func(b scene.Bay, _ *testcloud.Server) {
-			plugBlankDrive(b, spareBay)
+			scene.PlugBlankDrive(b, spareBay)
 			b.ReplaceAt(failedBay)
 			b.MustManage("device", "retire", "cn1", failedBay)
 		},
@@ -155,7 +149,7 @@ func TestReplaceWithholdsAnOldDriveThatHasMadeWay(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, putBack func()) {
 		serial := store.SerialOf(b.Host.Provider(failedBay).Device().VendorBoardInfo)
-		plugBlankDrive(b, failedBay)
+		scene.PlugBlankDrive(b, failedBay)
 		b.ReplaceAt(failedBay)
 		b.Must(b.Host.Drives.Move(map[string]string{failedBay: spareBay}))
 		b.Pass(3 * time.Minute)
@@ -188,7 +182,7 @@ func TestReplaceRefusalsLeaveTheServerItsDrive(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, putBack func()) {
 		wantReplaceError(b, "no free device", failedBay)
-		plugBlankDrive(b, spareBay)
+		scene.PlugBlankDrive(b, spareBay)
 		wantReplaceError(b, "no failure", healthyBay)
 		wantReplaceError(b, "no free device", failedBay, "--with", returnBay)
 		b.SetStatus(s, "ACTIVE", "")
@@ -275,7 +269,7 @@ func TestReplaceCanBeRepeatedAfterACrash(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d writes", address, writes), func(t *testing.T) {
 				runMirror(t, func(b scene.Bay, s *testcloud.Server, _ func()) {
 					old := b.Host.Provider(failedBay).Device().UUID
-					plugBlankDrive(b, address)
+					scene.PlugBlankDrive(b, address)
 					hasCrashed = crashReplace(b, writes)
 					b.Pass(12 * time.Minute)
 					b.ReplaceAt(failedBay)
@@ -294,7 +288,7 @@ func TestReplaceThatWasInterruptedCanBeUndone(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, putBack func()) {
 		b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.LaunchedAt = time.Now() })
-		plugBlankDrive(b, spareBay)
+		scene.PlugBlankDrive(b, spareBay)
 		for writes := int32(1); b.Host.Provider(spareBay).Units().Used == 0; writes++ {
 			if !crashReplace(b, writes) {
 				b.Fatal("the command has ended, want a crash after the allocation has moved")
@@ -311,7 +305,7 @@ func TestReplaceThatWasInterruptedCanBeUndone(t *testing.T) {
 func TestReplaceKeepsTheAllocationOfAServerThatHasJustStarted(t *testing.T) {
 	t.Parallel()
 	runMirror(t, func(b scene.Bay, s *testcloud.Server, _ func()) {
-		plugBlankDrive(b, spareBay)
+		scene.PlugBlankDrive(b, spareBay)
 		tool := b.Tool()
 		tool.DatabaseFault = func(at store.Point) error {
 			if at.Op == "ReplaceDevice" { // first in the rehearsal

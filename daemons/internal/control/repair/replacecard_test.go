@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -9,13 +8,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
-
-// swapHardware reboots the host with changes to its table of devices.
-func swapHardware(b scene.Bay, oldAndNew ...string) {
-	b.Host.Hardware.Devices = strings.NewReplacer(oldAndNew...).Replace(b.Host.Hardware.Devices)
-	b.Renumber(nil)
-	b.Pass(3 * time.Minute)
-}
 
 func listCardWithVFs(bus, evidence string) string {
 	return scene.OnBus(bus) + "  10de  20b5  0302  nvidia  0  totalvfs=2 " + evidence + "\n" +
@@ -53,7 +45,7 @@ func TestReplaceCleansANewCardInTheSameSlot(t *testing.T) {
 				b.MustManage("device", "disable", "cn1", scene.OnBus("1b"))
 				b.MustManage("host", "drain", "cn1", "--reason", "test")
 				b.Host.Memory.Write(c.functions[0], scene.ForeignData)
-				swapHardware(b, "serial=old", "serial=new", "20b5", c.newModel)
+				scene.SwapHardware(b, "serial=old", "serial=new", "20b5", c.newModel)
 				b.WantRefusal(s)
 
 				b.ReplaceAt(scene.OnBus("1b"))
@@ -76,7 +68,7 @@ func TestReplaceCleansANewCardInTheSameSlot(t *testing.T) {
 func TestReplaceNamesTheNewMemberOfASet(t *testing.T) {
 	scene.RunCards(t, pairKeys+scene.CleanupKey, scene.ListGPUs("1b serial=a slot=1", "1c serial=old slot=2"), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Set(scene.OnBus("1b")))
-		swapHardware(b, "serial=old", "serial=new")
+		scene.SwapHardware(b, "serial=old", "serial=new")
 		out := b.Manage("device", "replace", "cn1", scene.OnBus("1c"))
 		text := out.Stdout + out.Stderr + b.Manage("audit-log").Stdout
 		for _, want := range []string{"a new set with " + scene.OnBus("1c"), "new hardware at " + scene.OnBus("1c"), "the removed cards were not cleaned"} {
@@ -91,7 +83,7 @@ func TestReplaceNamesTheNewMemberOfASet(t *testing.T) {
 func TestReplaceDoesNotAdviseRetiringTheNewCardInTheOldSlot(t *testing.T) {
 	scene.RunCards(t, scene.CleanupKey, scene.ListGPUs("1b serial=old slot=1", "1c serial=b slot=2"), func(b scene.Bay) {
 		s := b.BootStopped(b.At("1b"))
-		swapHardware(b, "serial=old", "serial=new")
+		scene.SwapHardware(b, "serial=old", "serial=new")
 		if out := b.Manage("device", "replace", "cn1", scene.OnBus("1b")); out.Code != 0 || strings.Contains(out.Stdout, "device retire") {
 			b.Errorf("device replace: %+v, want success without advice to retire", out)
 		}
@@ -113,7 +105,7 @@ func TestReplaceTakesASpareCard(t *testing.T) {
 				b.WantProblem()
 
 				revive()
-				swapHardware(b, "serial=old", "serial=new")
+				scene.SwapHardware(b, "serial=old", "serial=new")
 				b.WantFree("1c") // the stale definition names the new card
 				b.WantRestart(s, scene.OnBus("1d"))
 				b.WantFree("1b", "1c")
@@ -183,22 +175,9 @@ func TestReplaceRefusesASpareThatDoesNotSuit(t *testing.T) {
 	}
 }
 
-const secondMdevParent = "0000:2c:00.0"
-
-func describeTwoMdevParents() testcloud.Hardware {
-	const old, spare = testcloud.MdevParent, secondMdevParent
-	hardware := testcloud.StandardHardware()
-	hardware.Devices += "\n" + spare + "  10de  1eb8  0302  nvidia  0  iommu=20 slot=20"
-	hardware.Config = strings.Replace(hardware.Config, old, old+","+spare, 1)
-	for path, node := range maps.Clone(hardware.Files) {
-		hardware.Files[strings.Replace(path, old, spare, 1)] = node
-	}
-	return hardware
-}
-
 func TestReplaceMovesAMediatedDevice(t *testing.T) {
-	const old, spare = testcloud.MdevParent, secondMdevParent
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	const old, spare = testcloud.MdevParent, scene.SecondMdevParent
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		first := b.BootStopped(b.Host.Provider(old))
 		second := b.BootStopped(b.Host.Provider(old))
 		b.Host.PullCard(old)

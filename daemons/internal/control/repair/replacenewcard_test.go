@@ -23,7 +23,7 @@ func fitUsedCard(b scene.Bay, functions ...string) {
 		b.Host.Memory.Write(address, scene.ForeignData)
 	}
 	b.SetBootID(uuid.NewString())
-	swapHardware(b)
+	scene.SwapHardware(b)
 }
 
 func wantMemory(b scene.Bay, want string, functions ...string) {
@@ -204,9 +204,9 @@ func TestUnusableCardCanBeDeclaredNewWithoutBeingDisabled(t *testing.T) {
 		b.WantProblem()
 		wantReplaceError(b, "device disable first", changedCard, "--with", changedCard)
 
-		swapHardware(b, "vfio-pci", "nvidia")
+		scene.SwapHardware(b, "vfio-pci", "nvidia")
 		wantReplaceError(b, "repeat the command", changedCard, "--with", changedCard, "--wait", "3m")
-		swapHardware(b, "nvidia", "vfio-pci")
+		scene.SwapHardware(b, "nvidia", "vfio-pci")
 		b.ReplaceAt(changedCard, "--with", changedCard)
 		wantMemory(b, "", changedCard)
 		b.WantRestart(s, changedCard)

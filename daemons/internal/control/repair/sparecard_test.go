@@ -5,24 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
-
-// createFlavorProfile stores the profile that the flavor of every server names, with one group for each provider.
-func createFlavorProfile(b scene.Bay, providers ...testcloud.Provider) {
-	var groups []arq.Group
-	for _, p := range providers {
-		single, err := b.Store.ProfileByName(b.Context(), b.Profile(p.Units().Class))
-		b.Must(err)
-		groups = append(groups, single.Groups...)
-	}
-	_, err := b.Store.CreateProfile(b.Context(), store.Profile{Name: "test", Groups: groups})
-	b.Must(err)
-	b.Pass(5 * time.Minute)
-}
 
 func TestSpareReplacesADeadCardOrSet(t *testing.T) {
 	t.Parallel()
@@ -37,7 +22,7 @@ func TestSpareReplacesADeadCardOrSet(t *testing.T) {
 						providers = []testcloud.Provider{b.Host.Set(scene.OnBus("1b"))}
 						want = []string{scene.OnBus("2b"), scene.OnBus("2c")}
 					}
-					createFlavorProfile(b, providers...)
+					scene.CreateFlavorProfile(b, providers...)
 					restore := b.Backup()
 					s := b.BootStopped(providers...)
 					putBack := b.Host.PullCard(scene.OnBus("1c"))
@@ -64,7 +49,7 @@ func TestSpareReplacesADeadCardOrSet(t *testing.T) {
 
 func TestSpareDisplacesNoHealthyCard(t *testing.T) {
 	scene.RunCards(t, "", scene.ListGPUs("1b slot=1", "1c slot=2"), func(b scene.Bay) {
-		createFlavorProfile(b, b.At("1b"))
+		scene.CreateFlavorProfile(b, b.At("1b"))
 		restore := b.Backup()
 		s := b.BootStopped(b.At("1b"))
 		s.UndefineGuest()
@@ -81,7 +66,7 @@ func TestSpareIsNotTakenFromAServerThatWasUnshelvedSinceTheBackup(t *testing.T) 
 	for name, bus := range map[string]string{"same card": "1c", "other card": "1d"} {
 		t.Run(name, func(t *testing.T) {
 			scene.RunCards(t, "", scene.ListGPUs("1b slot=1", "1c slot=2", "1d slot=3"), func(b scene.Bay) {
-				createFlavorProfile(b, b.At("1b"))
+				scene.CreateFlavorProfile(b, b.At("1b"))
 				other := b.Boot(b.At("1c"))
 				restore := b.Backup()
 				s := b.BootStopped(b.At("1b"))
@@ -105,9 +90,9 @@ func TestSpareIsNotTakenFromAServerThatWasUnshelvedSinceTheBackup(t *testing.T) 
 }
 
 func TestSpareIsNotTheVGPUOfAnUnrestoredServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
-		spare := b.Host.Provider(secondMdevParent)
-		createFlavorProfile(b, spare)
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
+		spare := b.Host.Provider(scene.SecondMdevParent)
+		scene.CreateFlavorProfile(b, spare)
 		restore := b.Backup()
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		restorePlacement := b.BackupPlacement()
@@ -122,7 +107,7 @@ func TestSpareIsNotTheVGPUOfAnUnrestoredServer(t *testing.T) {
 		b.MustManage("arq", "restore", other.ID)
 		b.MustManage("arq", "restore", s.ID, "--spare", free)
 		putBack()
-		b.WantRestart(s, secondMdevParent)
-		b.WantRestart(other, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
+		b.WantRestart(other, scene.SecondMdevParent)
 	})
 }

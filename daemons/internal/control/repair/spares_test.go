@@ -11,32 +11,32 @@ import (
 // runWithUnrestoredNeighbor runs a test with a stopped server whose card has died. The database has lost a running server on the
 // only other card.
 func runWithUnrestoredNeighbor(t *testing.T, test func(b scene.Bay, s, neighbor *testcloud.Server)) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
 		restore := b.Backup()
-		neighbor := b.BootStopped(b.Host.Provider(secondMdevParent))
-		setRunning(b, neighbor)
+		neighbor := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
+		scene.SetRunning(b, neighbor)
 		restore()
 		putBack := b.Host.PullCard(testcloud.MdevParent)
 		b.Pass(3 * time.Minute)
 
 		test(b, s, neighbor)
 		putBack()
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 	})
 }
 
 func TestReplaceAndRestoreRefuseTheSameSpareUntilItsUserIsRestored(t *testing.T) {
 	runWithUnrestoredNeighbor(t, func(b scene.Bay, s, neighbor *testcloud.Server) {
 		refusal := "instance " + neighbor.ID + " uses it without an ARQ"
-		handle := b.Host.Provider(secondMdevParent).Device().Deployables[0].Handles[0].UUID
+		handle := b.Host.Provider(scene.SecondMdevParent).Device().Deployables[0].Handles[0].UUID
 		b.WantRestoreError(refusal, s, "--spare", handle, "--dry-run")
 		wantReplaceError(b, refusal, testcloud.MdevParent, "--wait", "0")
 
 		b.MustManage("arq", "restore", neighbor.ID)
 		b.ReplaceAt(testcloud.MdevParent)
-		wantDifferentVGPUs(b, s, neighbor)
+		scene.WantDifferentVGPUs(b, s, neighbor)
 	})
 }
 
@@ -52,13 +52,13 @@ func TestReplaceAsksNovaForTheUsersOfASpareIfTheAgentIsSilent(t *testing.T) {
 		scene.WantOutput(b.Cloud, "device replace cn1 "+testcloud.MdevParent+" --dry-run", 0, "would get", "gave no complete answer")
 		b.Host.StartAgent()
 		b.ReplaceAt(testcloud.MdevParent)
-		wantDifferentVGPUs(b, s, neighbor)
+		scene.WantDifferentVGPUs(b, s, neighbor)
 	})
 }
 
 func TestSpareOfAServerThatHasLeftIsTakenFromItsAllocation(t *testing.T) {
 	scene.RunCards(t, "", scene.ListGPUs("1b slot=1", "1c slot=2"), func(b scene.Bay) {
-		createFlavorProfile(b, b.At("1b"))
+		scene.CreateFlavorProfile(b, b.At("1b"))
 		s := b.BootStopped(b.At("1b"))
 		deleted := b.Boot(b.At("1c"))
 		deleted.Delete()
@@ -76,15 +76,15 @@ func TestSpareOfAServerThatHasLeftIsTakenFromItsAllocation(t *testing.T) {
 }
 
 func TestSpareInAnOutdatedDefinitionIsTakenAfterAHardReboot(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
-		moved := b.BootStopped(b.Host.Provider(secondMdevParent))
-		b.ReplaceWorkingDevice(secondMdevParent, testcloud.MdevParent)
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
+		moved := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
+		b.ReplaceWorkingDevice(scene.SecondMdevParent, testcloud.MdevParent)
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.MustManage("device", "disable", "cn1", testcloud.MdevParent)
 
 		wantReplaceError(b, "hard-reboot it", testcloud.MdevParent, "--server", s.ID)
 		b.WantRestart(moved, testcloud.MdevParent)
 		b.ReplaceAt(testcloud.MdevParent, "--server", s.ID)
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 	})
 }

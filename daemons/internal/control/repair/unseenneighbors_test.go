@@ -12,7 +12,7 @@ import (
 // the error "the ARQs are restored", because only the agent can create the mediated device.
 
 func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		restore := backUpWithPlacement(b)
 		newer := takeRecordedVGPU(b)
@@ -30,16 +30,16 @@ func TestVGPUIsNotBoundAgainWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 		b.WantRestoreError("the ARQs are restored", s)
 		b.Host.StartAgent()
 		b.MustManage("arq", "restore", s.ID) // creates the vGPU
-		wantDifferentVGPUs(b, s, newer)
+		scene.WantDifferentVGPUs(b, s, newer)
 	})
 }
 
 func TestVGPUOfARunningServerIsKnownFromItsRecordAlone(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		neighbor := takeRecordedVGPU(b)
 		want := neighbor.ARQs()[0].Handle.UUID
-		setRunning(b, neighbor)
+		scene.SetRunning(b, neighbor)
 		b.Must(neighbor.DeleteARQs())
 		b.Must(neighbor.Allocate())
 		others[0].Delete()
@@ -55,13 +55,13 @@ func TestVGPUOfARunningServerIsKnownFromItsRecordAlone(t *testing.T) {
 }
 
 func TestVGPUIsNoSpareWhileOnlyNovaKnowsANewerServer(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		card := b.Host.Provider(testcloud.MdevParent)
 		b.CompleteRecords(b.BootStopped(card)) // puts the device profile into the backup
 		restore := backUpWithPlacement(b)
-		s := b.BootStopped(b.Host.Provider(secondMdevParent))
+		s := b.BootStopped(b.Host.Provider(scene.SecondMdevParent))
 		newer := b.BootStopped(card)
-		setRunning(b, newer)
+		scene.SetRunning(b, newer)
 		mdev := newer.ARQs()[0].Handle.UUID
 		restore()
 		b.Pass(3 * time.Minute)
@@ -81,7 +81,7 @@ func TestVGPUIsNoSpareWhileOnlyNovaKnowsANewerServer(t *testing.T) {
 }
 
 func TestVGPUIsBoundAgainOnceNovaListsAllServers(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s, others := loseARQOnFullCard(b)
 		b.Host.StopAgent()
 

@@ -69,13 +69,13 @@ func TestRebuildTakesNoVGPUOfANeighborThatMayNotHaveLeft(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+			scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 				card := b.Host.Provider(testcloud.MdevParent)
 				b.CompleteRecords(b.BootStopped(card)) // puts the device profile into the backup
 				restore := b.Backup()
 				s := b.BootStopped(card)
 				neighbor := b.BootStopped(card)
-				setRunning(b, neighbor)
+				scene.SetRunning(b, neighbor)
 				used := neighbor.ARQs()[0].Handle.UUID
 				s.DefineGuestWith(b.Host, used)
 				restore()
@@ -97,11 +97,11 @@ func TestRebuildTakesNoVGPUOfANeighborThatMayNotHaveLeft(t *testing.T) {
 
 func TestNamedCardOfARunningGuestWithoutAHostIsRefused(t *testing.T) {
 	scene.RunCards(t, "", scene.ListGPUs("1b slot=1", "1c slot=2"), func(b scene.Bay) {
-		createFlavorProfile(b, b.At("1b"))
+		scene.CreateFlavorProfile(b, b.At("1b"))
 		restore := b.Backup()
 		s := b.BootStopped(b.At("1b"))
 		neighbor := b.BootStopped(b.At("1c"))
-		setRunning(b, neighbor)
+		scene.SetRunning(b, neighbor)
 		s.UndefineGuest()
 		restore()
 		loseHost(b, neighbor)

@@ -91,7 +91,7 @@ func TestRefusalForAnUnstoredDriveWithholdsTheServersCard(t *testing.T) {
 		h := r.Hosts[0]
 		r.Pass(2 * time.Minute)
 		backups := []func(){r.Backup(), r.BackupPlacement()}
-		plugBlankDrive(scene.Bay{Cloud: r.Cloud, Host: h}, testcloud.Drive)
+		scene.PlugBlankDrive(scene.Bay{Cloud: r.Cloud, Host: h}, testcloud.Drive)
 		g := r.BootGuest(h, testcloud.Drive, testcloud.GPU)
 		undefine(r, g)
 		r.RollBack(backups...)
@@ -163,17 +163,17 @@ func TestCardOfAReplacementVGPUIsWithheldUntilItIsNamed(t *testing.T) {
 	t.Parallel()
 	for _, witness := range []string{"allocation", "definition", "rival"} {
 		t.Run(witness, func(t *testing.T) {
-			scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+			scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 				oldCard := b.Host.Provider(testcloud.MdevParent)
-				newCard := b.Host.Provider(secondMdevParent)
+				newCard := b.Host.Provider(scene.SecondMdevParent)
 				s := b.BootStopped(oldCard)
 				oldMdev := s.ARQs()[0].Handle.UUID
 				b.CompleteRecords(s)
 				restore := b.Backup()
 				restorePlacement := b.BackupPlacement()
-				b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+				b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
 				b.MustManage("arq", "restore", s.ID) // a definition that predates the replacement is no objection
-				b.WantRestart(s, secondMdevParent)
+				b.WantRestart(s, scene.SecondMdevParent)
 				mdev := s.ARQs()[0].Handle.UUID
 				if witness == "rival" {
 					b.BootStopped(oldCard).DefineGuestWith(b.Host, oldMdev)
@@ -196,8 +196,8 @@ func TestCardOfAReplacementVGPUIsWithheldUntilItIsNamed(t *testing.T) {
 
 				b.MustManage("arq", "restore", s.ID, "--device", mdev)
 				b.MustManage("arq", "restore", "--all")
-				b.MustManage("device", "enable", "cn1", secondMdevParent)
-				b.WantRestart(s, secondMdevParent)
+				b.MustManage("device", "enable", "cn1", scene.SecondMdevParent)
+				b.WantRestart(s, scene.SecondMdevParent)
 				if units := newCard.Units(); units.Free() != units.Total-1 {
 					b.Errorf("the new card has %+v, want all units but one free", units)
 				}
@@ -207,10 +207,10 @@ func TestCardOfAReplacementVGPUIsWithheldUntilItIsNamed(t *testing.T) {
 }
 
 func TestNamingTheRecordedVGPUOverrulesADefinition(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		b.CompleteRecords(s)
-		other := b.Boot(b.Host.Provider(secondMdevParent))
+		other := b.Boot(b.Host.Provider(scene.SecondMdevParent))
 		s.DefineGuestWith(b.Host, other.ARQs()[0].Handle.UUID)
 		other.Delete()
 		b.Pass(3 * time.Minute)
@@ -233,10 +233,10 @@ func wantDisabled(b scene.Bay, address string, want bool) {
 func loseVGPUReplacement(b scene.Bay, s *testcloud.Server) (mdev string) {
 	b.CompleteRecords(s)
 	restore := backUpWithPlacement(b)
-	b.ReplaceWorkingDevice(testcloud.MdevParent, secondMdevParent)
+	b.ReplaceWorkingDevice(testcloud.MdevParent, scene.SecondMdevParent)
 	s.DefineGuest(b.Host)
 	for _, q := range s.ARQs() {
-		if q.DeviceRPUUID == b.Host.Provider(secondMdevParent).UUID {
+		if q.DeviceRPUUID == b.Host.Provider(scene.SecondMdevParent).UUID {
 			mdev = q.Handle.UUID
 		}
 	}
@@ -245,31 +245,31 @@ func loseVGPUReplacement(b scene.Bay, s *testcloud.Server) (mdev string) {
 }
 
 func TestReplacementVGPUIsNoticedWithoutABoundARQ(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		mdev := loseVGPUReplacement(b, s)
 		b.Must(s.DeleteARQs())
 
 		b.WantRestoreError("its libvirt definition has", s)
-		wantDisabled(b, secondMdevParent, true)
+		wantDisabled(b, scene.SecondMdevParent, true)
 		b.MustManage("arq", "restore", s.ID, "--device", mdev)
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 	})
 }
 
 func TestRefusalOfANamedVGPUMentionsTheHardwareMismatch(t *testing.T) {
-	scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+	scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 		const card, otherModel = testcloud.GPU + "  1002  740f", testcloud.GPU + "  1002  7408"
 		b.BootStopped(b.Host.Provider(testcloud.GPU))
 		s := b.BootStopped(b.Host.Provider(testcloud.MdevParent))
 		mdev := loseVGPUReplacement(b, s)
-		swapHardware(b, card, otherModel)
+		scene.SwapHardware(b, card, otherModel)
 		b.WantProblem("address_changed")
 
 		b.WantRestoreError("end any problem address_changed", s, "--device", mdev)
-		swapHardware(b, otherModel, card)
+		scene.SwapHardware(b, otherModel, card)
 		b.MustManage("arq", "restore", s.ID, "--device", mdev)
-		b.WantRestart(s, secondMdevParent)
+		b.WantRestart(s, scene.SecondMdevParent)
 	})
 }
 
@@ -287,7 +287,7 @@ func TestRefusalAfterAReplacementLeavesTheKeptDeviceEnabled(t *testing.T) {
 		"no allocation":         {kept: testcloud.GPU, lacksAllocation: true, wantDisabled: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			scene.RunBay(t, describeTwoMdevParents(), func(b scene.Bay) {
+			scene.RunBay(t, scene.DescribeTwoMdevParents(), func(b scene.Bay) {
 				oldCard := b.Host.Provider(testcloud.MdevParent)
 				s := b.BootStopped(b.Host.Provider(test.kept), oldCard)
 				mdev := loseVGPUReplacement(b, s)
@@ -296,7 +296,7 @@ func TestRefusalAfterAReplacementLeavesTheKeptDeviceEnabled(t *testing.T) {
 				}
 
 				b.WantRestoreError("its libvirt definition has", s, test.flags...)
-				wantDisabled(b, secondMdevParent, true)
+				wantDisabled(b, scene.SecondMdevParent, true)
 				wantDisabled(b, test.kept, test.wantDisabled)
 				b.MustManage("arq", "restore", s.ID, "--device", test.kept+","+mdev)
 			})

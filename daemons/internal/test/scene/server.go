@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
@@ -93,4 +94,28 @@ func (b Bay) WantRestart(s *testcloud.Server, addresses ...string) {
 		b.Errorf("arq restore: %+v, want nothing to repair", out)
 	}
 	b.WantStart(s, addresses...)
+}
+
+// WantDifferentVGPUs checks that two servers do not share a mediated device.
+func WantDifferentVGPUs(b Bay, first, second *testcloud.Server) {
+	b.Helper()
+	if mdev := first.ARQs()[0].Handle.UUID; mdev == second.ARQs()[0].Handle.UUID {
+		b.Errorf("both servers have vGPU %s", mdev)
+	}
+}
+
+// SetRunning makes Nova report the server as active and running.
+func SetRunning(b Bay, s *testcloud.Server) {
+	b.SetStatus(s, "ACTIVE", "")
+	b.Nova.Update(s.ID, func(n *testcloud.NovaServer) { n.PowerState = nova.PowerRunning })
+}
+
+// WantRefusedBind checks that a new server does not get a provider, even if the scheduler has chosen it.
+func WantRefusedBind(c *testcloud.Cloud, p testcloud.Provider) {
+	c.Helper()
+	s := c.NewServer()
+	if s.Bind(p) == nil {
+		c.Errorf("%s was bound to another server", p.Name)
+	}
+	c.Must(s.DeleteARQs())
 }

@@ -1,4 +1,4 @@
-package conductor_test
+package conductortest
 
 import (
 	"context"
@@ -17,18 +17,18 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// plane is a conductor in real time, for the tests that cannot use testcloud: those with recordings, child processes or
+// Plane is a conductor in real time, for the tests that cannot use testcloud: those with recordings, child processes or
 // database servers. It runs no job by itself.
-type plane struct {
+type Plane struct {
 	*controlplane.Plane
-	bus  rpc.Transport
+	Bus  rpc.Transport
 	jobs []service.Job
-	// stop waits for background work.
-	stop func() error
+	// Stop waits for background work.
+	Stop func() error
 }
 
-// startPlane starts a conductor that reaches Placement and Nova at the given URLs through transport.
-func startPlane(d controlplane.Dependencies, transport http.RoundTripper, placementURL, novaURL, moreConfig string) (_ *plane, err error) {
+// StartPlane starts a conductor that reaches Placement and Nova at the given URLs through transport.
+func StartPlane(d controlplane.Dependencies, transport http.RoundTripper, placementURL, novaURL, moreConfig string) (_ *Plane, err error) {
 	const section = "[%s]\nauth_type = none\nendpoint_override = %s\n"
 	text := fmt.Sprintf(section+section, "placement", placementURL, "nova", novaURL) + moreConfig
 	if d.Config, err = config.FromText(config.Facts{Hostname: "controller"}, text); err != nil {
@@ -38,7 +38,7 @@ func startPlane(d controlplane.Dependencies, transport http.RoundTripper, placem
 		return nil, err
 	}
 	d.Bus, d.Limits, d.Conductor, d.ReplyBudget = memory.New(), cyborgrpc.DefaultLimits(), true, time.Hour
-	p := &plane{bus: d.Bus}
+	p := &Plane{Bus: d.Bus}
 	if p.Plane, err = controlplane.New(d); err != nil {
 		return nil, err
 	}
@@ -46,18 +46,24 @@ func startPlane(d controlplane.Dependencies, transport http.RoundTripper, placem
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- errors.Join(p.Run(ctx), p.Close(context.Background())) }()
-	p.stop = sync.OnceValue(func() error { cancel(); return <-ended })
+	p.Stop = sync.OnceValue(func() error { cancel(); return <-ended })
 	<-p.Serving()
 	return p, nil
 }
 
-func (p *plane) sweep(ctx context.Context) (err error) {
-	for _, name := range append([]string{"resend-events"}, repairJobs...) {
+// ListRepairJobs returns the conductor's jobs that complete interrupted work.
+func ListRepairJobs() []string {
+	return []string{"schedule-erases", "fail-abandoned-binds", "send-events", "resolve-operations", "remind-agents", "free-leaked-handles"}
+}
+
+// Sweep resends events, and then runs each repair job once.
+func (p *Plane) Sweep(ctx context.Context) (err error) {
+	for _, name := range append([]string{"resend-events"}, ListRepairJobs()...) {
 		job := p.jobs[slices.IndexFunc(p.jobs, func(j service.Job) bool { return j.Name == name })]
 		err = errors.Join(err, job.Run(ctx))
 	}
 	return err
 }
 
-// replaceWith returns a hook that replaces a part.
-func replaceWith[T any](part T) func(T) T { return func(T) T { return part } }
+// ReplaceWith returns a hook that replaces a part.
+func ReplaceWith[T any](part T) func(T) T { return func(T) T { return part } }
