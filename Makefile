@@ -18,7 +18,7 @@ DRA_DRIVER := examples/dra-driver
 # The build tags of test code, which vet and lint must see. .golangci.yml has the same list.
 TAGS := integration,packages,vmguest
 # The packages in daemons/internal whose tests take most of the time of make test.
-SLOW_TESTS := control/instances control/repair test/nvmecleanup test/remedies cmd/manage
+SLOW_TESTS := control/instances control/repair test/system/cleanup test/system/remedies cmd/manage
 # The targets that make release-check runs. .ci/run and the scheduled workflow read the list with make release-parts.
 RELEASE_PARTS := test demo format vet cross lint python-lint workflow-lint site compat seeded invariants race vectors consumers \
 	integration mysql interop cluster vm chain kubernetes packages reproducible vulncheck
@@ -51,8 +51,8 @@ seeded: ## Run the packages that -short abridges at full length.
 	$(GO) test -timeout 25m $$(grep -rl --include='*_test.go' 'testing.Short()' . | xargs -n 1 dirname | sort -u)
 
 invariants: ## Run the NVMe crash tests and the capacity model with 1000 seeds each, or 20 with SHORT=1.
-	@set -o pipefail; $(GO) test -count=1 -timeout 4h -v -run '^(TestInvariants|TestRandomEvents)$$' ./daemons/internal/test/nvmecleanup \
-		./daemons/internal/control/capacity -args -runs $(if $(filter 1,$(SHORT)),20,1000) 2>&1 | .ci/summarize
+	@set -o pipefail; $(GO) test -count=1 -timeout 4h -v -run '^(TestInvariants|TestRandomEvents)$$' ./daemons/internal/test/system/cleanup \
+		./daemons/internal/test/system/capacity -args -runs $(if $(filter 1,$(SHORT)),20,1000) 2>&1 | .ci/summarize
 
 build: ## Build every package.
 	$(GO) build ./...

@@ -111,3 +111,15 @@ func TestHelp(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagValueIsNotTakenForACommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("plan", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out, errs bytes.Buffer
+	v := service.Invocation{Args: []string{"--config-file", "plan", "sample-config"}, Stdout: &out, Stderr: &errs}
+	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 0 || !strings.Contains(out.String(), "[DEFAULT]") {
+		t.Errorf("exit code %d: %s", code, errs.String())
+	}
+}

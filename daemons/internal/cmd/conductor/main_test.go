@@ -10,7 +10,6 @@ import (
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/daemons/internal/store/simclock"
 )
 
 // These variables make the test binary run as a daemon that a test can signal. They hold the program name and the sysfs
@@ -34,6 +33,5 @@ func TestMain(m *testing.M) {
 			Args: os.Args[1:], Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr,
 		}))
 	}
-	simclock.Use()
 	goleak.VerifyTestMain(m)
 }

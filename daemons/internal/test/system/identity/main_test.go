@@ -1,0 +1,12 @@
+package identity_test
+
+import (
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store/simclock"
+)
+
+func TestMain(m *testing.M) {
+	simclock.Use()
+	m.Run()
+}

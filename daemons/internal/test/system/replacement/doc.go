@@ -1,0 +1,2 @@
+// Package replacement tests "cyborg-manage device replace", and the choice of spare devices.
+package replacement
