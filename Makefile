@@ -17,19 +17,25 @@ LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-age
 DRA_DRIVER := examples/dra-driver
 # The build tags of test code, which vet and lint must see. .golangci.yml has the same list.
 TAGS := integration,packages,vmguest
-# The packages in daemons/internal whose tests take most of the time of make test.
-SLOW_TESTS := control/instances control/repair test/system/cleanup test/system/remedies cmd/manage
+# The packages of make system: the tests on simulated clouds, and those of their rig. make test has all other packages.
+SYSTEM_TESTS := ./daemons/internal/test/system/... ./daemons/internal/test/testcloud
+OTHER_TESTS = $(filter-out $(shell $(GO) list $(SYSTEM_TESTS)),$(shell $(GO) list -e ./...))
+# The daemons compile faster without inlining and debug information. The libraries stay optimized, because their tests count allocations.
+TEST_BUILD_FLAGS := '-gcflags=github.com/go-cyborg/cyborg/daemons/...=-l -dwarf=false'
+# GOFLAGS also reaches the go commands that tests run, which would otherwise compile the daemons again.
+SHORT_TEST = GOFLAGS="$$($(GO) env GOFLAGS) $(TEST_BUILD_FLAGS)" $(GO) test -short -vet=off -timeout 30m
 # The targets that make release-check runs. .ci/run and the scheduled workflow read the list with make release-parts.
-RELEASE_PARTS := test demo format vet cross lint python-lint workflow-lint site compat seeded invariants race vectors consumers \
+RELEASE_PARTS := test system demo format vet cross lint python-lint workflow-lint site compat seeded invariants race vectors consumers \
 	integration mysql interop cluster vm chain kubernetes packages reproducible vulncheck
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample site test quick seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm chain kubernetes clean
+.PHONY: help demo sample site test quick system test-build-flags seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm chain kubernetes clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## Run the demonstration on a recorded PCI tree, in one process.
+	@echo "Building the demonstration. The first build takes a few minutes." >&2
 	@$(GO) run ./daemons/cyborg-standalone demo
 
 sample: ## Regenerate the sample configuration, the reference pages and the man pages.
@@ -40,12 +46,20 @@ sample: ## Regenerate the sample configuration, the reference pages and the man 
 site: ## Build the manual into a site with search in bin/site, and check its links (micromamba).
 	@.ci/site $(BIN)/site
 
-test: ## Run the tests that need no service, network or root, with short seeded runs.
-	$(GO) test -short -vet=off -timeout 30m ./...
+# -count=1 saves the go command from recording the files that each test reads.
+test: ## Run the tests that need no simulated cloud, service, network or root, and a tour of the product.
+	@$(SHORT_TEST) -count=1 $(OTHER_TESTS)
+	@echo "The other tests on simulated clouds run with: make system"
 
-quick: ## Run make test without its slowest packages.
-	@echo "left to make test: $(SLOW_TESTS)"
-	@$(GO) test -short -vet=off -timeout 30m $$($(GO) list ./... | grep -vE $(foreach p,$(SLOW_TESTS),-e '/$(p)$$'))
+quick: ## Like make test, but use Go's test cache to omit unchanged packages.
+	@$(SHORT_TEST) $(OTHER_TESTS)
+
+system: ## Run the tests on simulated clouds, with short seeded runs.
+	@$(SHORT_TEST) -count=1 $(SYSTEM_TESTS)
+
+# .ci/run compiles its other steps with the same flags.
+test-build-flags:
+	@echo "$(TEST_BUILD_FLAGS)"
 
 seeded: ## Run the packages that -short abridges at full length.
 	$(GO) test -timeout 25m $$(grep -rl --include='*_test.go' 'testing.Short()' . | xargs -n 1 dirname | sort -u)

@@ -23,14 +23,16 @@ import (
 const module = "github.com/go-cyborg/cyborg"
 
 type listed struct {
-	ImportPath string
-	Imports    []string
+	ImportPath   string
+	Imports      []string
+	TestImports  []string
+	XTestImports []string
 }
 
 // listPackages returns the packages of this module, keyed by module-relative path.
 func listPackages(t *testing.T) map[string]listed {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=vmguest", "-json=ImportPath,Imports", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=vmguest", "-json=ImportPath,Imports,TestImports,XTestImports", "./...")
 	cmd.Dir = ".."
 	out, err := cmd.Output()
 	if err != nil {
@@ -110,6 +112,27 @@ func TestPackagesImportOnlyAllowedPackages(t *testing.T) {
 		for _, imported := range found[name].Imports {
 			if other, ok := strings.CutPrefix(imported, module+"/"); ok && !isAllowed(may, other) {
 				t.Errorf("%s imports %s; imports.yaml allows %v", name, other, may)
+			}
+		}
+	}
+}
+
+// The rule does not apply to files with the tag integration, which make test does not compile.
+func TestOnlyTheTourAndSystemTestsUseTheSimulatedCloud(t *testing.T) {
+	t.Parallel()
+	rig := []string{"daemons/internal/test/testcloud", "daemons/internal/test/scene"}
+	users := append([]string{"daemons/internal/test/tour", "daemons/internal/test/system/*"}, rig...)
+	found := listPackages(t)
+	for _, name := range rig {
+		if _, ok := found[name]; !ok {
+			t.Errorf("package %s does not exist; correct this test if it was renamed", name)
+		}
+	}
+	for name, p := range found {
+		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+			isRig := slices.Contains(rig, strings.TrimPrefix(imported, module+"/"))
+			if isRig && !isAllowed(users, name) {
+				t.Errorf("%s imports %s; move the test to a package in daemons/internal/test/system", name, imported)
 			}
 		}
 	}
