@@ -30,9 +30,12 @@ import (
 
 // AddFleetFlag adds --demo to the serve command. The flag bypasses the daemon's startup, so that no configuration file
 // or environment variable can direct the simulated fleet to a real device, database or bus.
-func AddFleetFlag(serve cli.Command) cli.Command { return addFleetFlag(serve, 3*time.Second) }
+func AddFleetFlag(serve cli.Command) cli.Command {
+	return AddFleetFlagWithTimeout(serve, 3*time.Second)
+}
 
-func addFleetFlag(serve cli.Command, stopTimeout time.Duration) cli.Command {
+// AddFleetFlagWithTimeout is like [AddFleetFlag], but sets how long the command waits for the services to stop.
+func AddFleetFlagWithTimeout(serve cli.Command, stopTimeout time.Duration) cli.Command {
 	serve.Flags = append(serve.Flags, cli.BoolFlag("demo", "serve only: run a simulated fleet in a temporary directory; reads no configuration"))
 	divertDemo(&serve, func(ctx context.Context, call *cli.Call) error { return serveFleet(ctx, call, stopTimeout) })
 	for i := range serve.Commands {

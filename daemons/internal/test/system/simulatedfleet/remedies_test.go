@@ -1,10 +1,11 @@
-package demo
+package simulatedfleet_test
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
 	"html"
+	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -15,11 +16,15 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone/demo"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone/demo/demotest"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/remedy"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/manual"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // exitProblems is the exit code of a view that has found problems.
@@ -44,7 +49,8 @@ type shell struct {
 
 func openShell(t *testing.T) shell {
 	t.Helper()
-	sh := shell{T: t, printed: startSimulatedFleet(t), functions: map[string][]string{}}
+	serve := demo.AddFleetFlagWithTimeout(standalone.ServeCommand(), demotest.StopTimeout)
+	sh := shell{T: t, printed: demotest.StartFleet(t, serve), functions: map[string][]string{}}
 	text, err := os.ReadFile(manual.SplitCommand(sh.printed["Shell"])[1])
 	testutil.Must(t, err)
 	for _, match := range shellFunction.FindAllStringSubmatch(string(text), -1) {
@@ -66,7 +72,7 @@ func (sh shell) try(args []string) (output string, code int) {
 	if args[0] == manage.Program {
 		code = manage.Tool{}.Main(sh.Context(), call)
 	} else {
-		code = call.Execute(sh.Context(), cli.Command{Commands: []cli.Command{SimulateCommand()}})
+		code = call.Execute(sh.Context(), cli.Command{Commands: []cli.Command{demo.SimulateCommand()}})
 	}
 	return out.String(), code
 }
@@ -109,9 +115,25 @@ func (sh shell) await(what string, isDone func() bool) {
 	sh.Helper()
 	ctx, cancel := context.WithTimeout(sh.Context(), 3*time.Minute)
 	defer cancel()
-	if pollUntil(ctx, func() (bool, error) { return isDone(), nil }) != nil {
-		sh.Fatalf("gave up waiting for %s:\n%s", what, sh.run("cyborg-manage health"))
+	pauses := backoff.Policy{Initial: 50 * time.Millisecond, Max: time.Second} // each try reads the whole fleet
+	for try := 0; !isDone(); try++ {
+		if pauses.Wait(ctx, try) != nil {
+			sh.Fatalf("gave up waiting for %s:\n%s", what, sh.run("cyborg-manage health"))
+		}
 	}
+}
+
+func (sh shell) readDashboard(path string) string {
+	sh.Helper()
+	response, err := http.Get(sh.printed["Dashboard"] + path)
+	testutil.Must(sh, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	testutil.Must(sh, err)
+	if response.StatusCode != http.StatusOK {
+		sh.Fatalf("GET /%s: status %d, want 200: %s", path, response.StatusCode, page)
+	}
+	return string(page)
 }
 
 // listAdvice returns the commands that health and the dashboard show.
@@ -125,9 +147,8 @@ func (sh shell) listAdvice() (commands []string) {
 		paths = append(paths, "host?name="+h.Name)
 	}
 	for _, path := range paths {
-		page, err := rest{sh.printed["Dashboard"]}.want(sh.Context(), http.StatusOK, http.MethodGet, path, nil)
-		testutil.Must(sh, err)
-		texts = append(texts, string(page.Body))
+		page := sh.readDashboard(path)
+		texts = append(texts, page)
 	}
 	for _, match := range advisedCommand.FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
 		commands = append(commands, html.UnescapeString(match[1]))

@@ -1,7 +1,6 @@
-package demo
+package simulatedfleet_test
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -82,9 +81,8 @@ func writeBrokenConfigDir(t *testing.T) (home string) {
 
 func checkHostPagesRepeatNoCommand(sh shell) {
 	for host, command := range map[string]string{"gpu-03": "device replace", "gpu-04": "host resume", "gpu-08": "device clean"} {
-		page, err := rest{sh.printed["Dashboard"]}.want(sh.Context(), http.StatusOK, http.MethodGet, "host?name="+host, nil)
-		testutil.Must(sh, err)
-		if n := strings.Count(string(page.Body), "<code>cyborg-manage "+command); n != 1 {
+		page := sh.readDashboard("host?name=" + host)
+		if n := strings.Count(page, "<code>cyborg-manage "+command); n != 1 {
 			sh.Errorf("the page of %s has %q %d times, want once", host, command, n)
 		}
 	}

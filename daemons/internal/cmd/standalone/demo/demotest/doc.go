@@ -1,0 +1,2 @@
+// Package demotest starts the simulated fleet for the tests of packages demo and simulatedfleet.
+package demotest
