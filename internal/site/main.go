@@ -1,5 +1,5 @@
-// Command site prepares the manual for mdBook, which .ci/site then runs. It copies the pages and images, points the links
-// to all other files at the repository, and derives the sidebar from the index.
+// Command site prepares the manual for mdBook, which .ci/site then runs. It copies the pages, the images and the changelog,
+// points the links to all other files at the repository, and derives the sidebar from the index.
 //
 // Run it in the module's root, with the directory to create as its argument.
 package main
@@ -10,12 +10,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 )
 
 const (
 	manualDir = "docs"
 	indexPage = "README.md"
+	changelog = "CHANGELOG.md"
 )
 
 func main() {
@@ -48,33 +48,40 @@ func run(outputDir string) error {
 
 // prepareBook returns the contents of mdBook's source files, by their paths relative to the manual.
 func prepareBook(repository fs.FS) (map[string]string, error) {
-	files := map[string]string{}
-	var pages []string
-	err := fs.WalkDir(repository, manualDir, func(file string, _ fs.DirEntry, err error) error {
-		if err != nil || !isOnSite(file) {
-			return err
-		}
-		content, err := fs.ReadFile(repository, file)
-		if err != nil {
-			return err
-		}
-		name := strings.TrimPrefix(file, manualDir+"/")
-		files[name] = string(content)
-		if path.Ext(name) == ".md" {
-			pages = append(pages, name)
-		}
-		return nil
-	})
+	sources, err := listSources(repository)
 	if err != nil {
 		return nil, err
+	}
+	files := map[string]string{}
+	var pages []string
+	for _, source := range sources {
+		content, err := fs.ReadFile(repository, source)
+		if err != nil {
+			return nil, err
+		}
+		name := sitePath(source)
+		files[name] = string(content)
+		if path.Ext(name) == ".md" {
+			files[name] = redirectLinks(repository, source, files[name])
+			pages = append(pages, name)
+		}
 	}
 	sidebar, err := buildSidebar(files[indexPage], pages)
 	if err != nil {
 		return nil, err
 	}
-	for _, page := range pages {
-		files[page] = redirectLinks(repository, path.Join(manualDir, page), files[page])
-	}
 	files["SUMMARY.md"] = sidebar
 	return files, nil
+}
+
+// listSources returns the files of the repository that are on the site.
+func listSources(repository fs.FS) ([]string, error) {
+	sources := []string{changelog}
+	err := fs.WalkDir(repository, manualDir, func(file string, _ fs.DirEntry, err error) error {
+		if isOnSite(file) {
+			sources = append(sources, file)
+		}
+		return err
+	})
+	return sources, err
 }

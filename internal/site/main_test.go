@@ -75,6 +75,28 @@ func TestOnlyLinksThatLeaveTheSiteAreRedirected(t *testing.T) {
 	}
 }
 
+func TestChangelogIsAPageBesideTheIndex(t *testing.T) {
+	t.Parallel()
+	files, err := prepareBook(fstest.MapFS{
+		"LICENSE":                 {},
+		changelog:                 {Data: []byte("[steps](" + manualDir + "/start/a.md#steps), [licence](LICENSE)")},
+		manualDir + "/README.md":  {Data: []byte("| [First](start/a.md), [Changelog](../CHANGELOG.md) | |")},
+		manualDir + "/start/a.md": {Data: []byte("[notes](../../CHANGELOG.md#upgrading)")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		changelog:    "[steps](start/a.md#steps), [licence](" + repositoryURL + "LICENSE)",
+		"start/a.md": "[notes](../CHANGELOG.md#upgrading)",
+		"SUMMARY.md": "- [Changelog](CHANGELOG.md)",
+	} {
+		if !strings.Contains(files[name], want) {
+			t.Errorf("%s is %q, want it to contain %q", name, files[name], want)
+		}
+	}
+}
+
 func TestEveryPageOfTheManualIsInTheSidebar(t *testing.T) {
 	t.Parallel()
 	if _, err := prepareBook(os.DirFS("../..")); err != nil {
