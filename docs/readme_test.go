@@ -81,11 +81,20 @@ func TestPagePathsInSourceResolve(t *testing.T) {
 	reference := regexp.MustCompile(`docs/([\w/-]+\.(?:md|yaml|png))(?:#([\w-]+))?`)
 	for _, file := range files {
 		for _, m := range reference.FindAllStringSubmatch(read(t, file), -1) {
-			if text, err := os.ReadFile(m[1]); err != nil {
-				t.Errorf("%s refers to %s: %v", file, m[0], err)
-			} else if m[2] != "" && !anchors(string(text))[m[2]] {
-				t.Errorf("%s refers to %s: no such heading", file, m[0])
-			}
+			checkSection(t, file, m[1], m[2])
 		}
+	}
+}
+
+// checkSection checks that a file of the manual exists, and that it has the anchor unless that is empty.
+func checkSection(t *testing.T, referrer, page, anchor string) {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Errorf("%s refers to docs/%s: %v", referrer, page, err)
+		return
+	}
+	if anchor != "" && !anchors(string(text))[anchor] {
+		t.Errorf("%s refers to docs/%s#%s: no such heading", referrer, page, anchor)
 	}
 }
