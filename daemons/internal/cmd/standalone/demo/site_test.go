@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -24,10 +26,11 @@ func TestManualSiteInBrowserIntegration(t *testing.T) {
 	b := startBrowser(t, allowScripts)
 	b.post("/window/rect", jsonObject{"width": 1400, "height": 900}, nil) // a narrow window hides the sidebar
 
-	b.open(server.URL + "/manual/")
-	b.actOn("#mdbook-search-toggle", "click", jsonObject{})
-	b.waitUntil("document.activeElement.id == 'mdbook-searchbar'")
-	b.actOn("#mdbook-searchbar", "value", jsonObject{"text": "card_lost"})
+	siteURL := server.URL + "/manual/"
+	checkSearchFindsTaskPages(b, siteURL)
+	checkUpgradeNotesAreOnSite(b, siteURL)
+
+	b.searchSite(siteURL, "card_lost")
 	const result = `#mdbook-searchresults a[href$="#card_lost"]`
 	b.waitForElement(result)
 	b.actOn(result, "click", jsonObject{})
@@ -40,6 +43,56 @@ func TestManualSiteInBrowserIntegration(t *testing.T) {
 	b.waitForElement(architecture)
 	b.actOn(architecture, "click", jsonObject{})
 	b.waitForElement(".mermaid svg .node")
+}
+
+func checkSearchFindsTaskPages(b *browser, siteURL string) {
+	b.t.Helper()
+	for query, want := range map[string]string{
+		"clean GPU":          "operator/devices/cleaning.html",
+		"cleanup_command":    "operator/devices/cleaning.html",
+		"rollback":           "operator/upgrade/upgrade.html",
+		"NoValidHost":        "operator/operate/troubleshooting.html",
+		"managed":            "operator/devices/pci.html",
+		"version cap":        "operator/upgrade/upgrade.html",
+		"supported versions": "operator/start/install.html",
+	} {
+		b.searchSite(siteURL, query)
+		pages := b.readResultPages(siteURL)
+		best := pages[:min(3, len(pages))]
+		b.t.Logf("the first results for %q are on %q", query, best)
+		if !slices.Contains(best, want) {
+			b.t.Errorf("want %s among the first three results for %q", want, query)
+		}
+	}
+}
+
+func checkUpgradeNotesAreOnSite(b *browser, siteURL string) {
+	b.t.Helper()
+	b.open(siteURL + "operator/upgrade/upgrade.html")
+	b.actOn(`main a[href="../../CHANGELOG.html#upgrading"]`, "click", jsonObject{})
+	b.waitForElement("#upgrading:target")
+	b.waitForElement(`a[href$="/edit/main/CHANGELOG.md"]`)
+}
+
+// searchSite types a query on the site's first page, and waits for the results of the whole query.
+func (b *browser) searchSite(siteURL, query string) {
+	b.t.Helper()
+	b.open(siteURL)
+	b.actOn("#mdbook-search-toggle", "click", jsonObject{})
+	b.waitUntil("document.activeElement.id == 'mdbook-searchbar'")
+	b.actOn("#mdbook-searchbar", "value", jsonObject{"text": query})
+	b.waitUntil(fmt.Sprintf("document.querySelector('#mdbook-searchresults-header').innerText.includes(%q)", query))
+}
+
+// readResultPages returns the page of each search result, relative to the site. A page appears once for each of its matching sections.
+func (b *browser) readResultPages(siteURL string) []string {
+	b.t.Helper()
+	var pages []string
+	b.evaluate("Array.from(document.querySelectorAll('#mdbook-searchresults a'), a => a.origin + a.pathname)", &pages)
+	for i, url := range pages {
+		pages[i] = strings.TrimPrefix(url, siteURL)
+	}
+	return pages
 }
 
 func (b *browser) waitForElement(selector string) {
