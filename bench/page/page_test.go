@@ -42,7 +42,7 @@ func TestSummaryComparesMediansWithLimits(t *testing.T) {
 		"| – | – |":            benchreport.Headline("n", f, ""),
 	} {
 		p := newPart(t, target.InSummary())
-		if got := formatSummary([]*part{p}); !strings.Contains(got, "| n | 2 (1 to 4) "+want+" `make bench PARTS=x` |") {
+		if got := formatSummary([]*part{p}); !strings.Contains(got, "| n | 2 (1 to 4) "+want+" [x](#x) |") {
 			t.Errorf("summary lacks %q:\n%s", want, got)
 		}
 		if got := formatOtherTargets(p); got != "" {
@@ -60,6 +60,24 @@ func TestSummaryNamesAMissedTargetOfASection(t *testing.T) {
 	}
 	if got := formatOtherTargets(missed); !strings.Contains(got, "| slow | 3 | ≤ 2 | **missed** |") {
 		t.Errorf("the section lacks its target:\n%s", got)
+	}
+}
+
+func TestRunsAreGroupedByMachine(t *testing.T) {
+	got := formatRuns([]*part{
+		{name: "a", machine: "Fast", run: "Monday", body: "## API: 1,000 requests\n\nText"},
+		{name: "b", machine: "Slow", run: "Tuesday", body: "## B"},
+		{name: "c", machine: "Fast", run: "Friday", body: "## C"},
+	})
+	const header = "\n| section | command | run |\n|---|---|---|\n"
+	const want = "## Machines and runs\n" +
+		"\nFast.\n" + header +
+		"| [a](#api-1000-requests) | `make bench PARTS=a` | Monday |\n" +
+		"| [c](#c) | `make bench PARTS=c` | Friday |\n" +
+		"\nSlow.\n" + header +
+		"| [b](#b) | `make bench PARTS=b` | Tuesday |\n"
+	if got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
 

@@ -24,7 +24,7 @@ type part struct {
 	charts  map[string]string // SVG by path
 }
 
-// readParts reads all results. Those about the daemons come first.
+// readParts reads all results. Those about reconciliation come first, and then the others about the daemons.
 func readParts(results fs.FS) ([]*part, error) {
 	files, err := fs.Glob(results, "*.txt")
 	if err != nil {
@@ -42,7 +42,7 @@ func readParts(results fs.FS) ([]*part, error) {
 		}
 		parts = append(parts, p)
 	}
-	first := []string{"conductor", "agents", "placement", "api", "sets", "fleet", "store", "reconcile"}
+	first := []string{"reconcile", "conductor", "placement", "agents", "growth", "store", "api", "sets", "fleet"}
 	rank := func(p *part) int {
 		if i := slices.Index(first, p.name); i >= 0 {
 			return i
@@ -107,3 +107,10 @@ func (p *part) addChart(text string) (err error) {
 }
 
 func (p *part) command() string { return "`make bench PARTS=" + p.name + "`" }
+
+// link returns the part's name as a link to its section.
+func (p *part) link() string {
+	heading, _, _ := strings.Cut(strings.TrimPrefix(p.body, "## "), "\n")
+	words := regexp.MustCompile(`[^\w -]`).ReplaceAllString(strings.ToLower(heading), "")
+	return fmt.Sprintf("[%s](#%s)", p.name, strings.ReplaceAll(words, " ", "-"))
+}
