@@ -39,10 +39,12 @@ func TestAgentsBench(t *testing.T) {
 	var small, large, withPlacement fleetCost
 	var listing listingCost
 	t.Run("in-memory Placement", func(t *testing.T) {
-		f := startMemoryFleet(t, 1000)
+		f := startMemoryFleet(t, newBenchDatabase(t), 1000)
 		small = f.measureCycle(0)
+		f.checkRows()
 		f.multiply(periodsPerCycle)
 		large = f.measureCycle(minute)
+		f.checkRows()
 	})
 	if large.hosts == 0 {
 		t.Fatal("the large fleet was not measured")
@@ -50,6 +52,7 @@ func TestAgentsBench(t *testing.T) {
 	t.Run("real Placement", func(t *testing.T) {
 		f := startRealFleet(t, 40)
 		withPlacement = f.measureCycle(0)
+		f.checkRows()
 		listing = f.measureListing(large.hosts)
 	})
 	if t.Failed() || listing.hosts == 0 {
@@ -155,7 +158,6 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	if cost.trees > cost.periods*maxTreesPerPeriod {
 		t.Fatalf("the check-ins share no listing: %.0f trees were read in %.0f periods", cost.trees, cost.periods)
 	}
-	f.checkRows()
 	return cost
 }
 

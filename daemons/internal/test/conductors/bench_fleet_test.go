@@ -63,19 +63,18 @@ func newBenchFleet(t *testing.T, size int) *benchFleet {
 
 // start stores the hosts and their servers, starts the services and warms them up. Placement must have the root providers.
 // The configuration must connect the conductor to it.
-func (f *benchFleet) start(providers reconcile.Placement, config string) {
+func (f *benchFleet) start(database benchDatabase, providers reconcile.Placement, config string) {
 	t := f.t
 	bus, sysfs := peerstack.Vhost(t), t.TempDir()
 	writeHostTree(t, sysfs, 0)
 	for range min(agentGroups, len(f.hosts)) {
 		f.groups = append(f.groups, newSteppedAgents(t, bus, sysfs))
 	}
-	var url string
-	url, f.db = newBenchDatabase(t)
-	f.storeHosts(url, providers)
+	f.db = database.db
+	f.storeHosts(database.url, providers)
 
 	config = fmt.Sprintf("connection = %s\n[DEFAULT]\nhost = controller\n[nova]\nauth_type = none\nendpoint_override = %s/v2.1\n%s",
-		url, serveHTTP(t, f.nova), config)
+		database.url, serveHTTP(t, f.nova), config)
 	f.conductorPID, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, config))
 	f.servicePIDs = append(findServers(t, f.db), f.conductorPID)
 	f.databasePID = f.servicePIDs[0]
@@ -126,7 +125,7 @@ func startRealFleet(t *testing.T, size int) realFleet {
 	client := &http.Client{Transport: tokenTransport{s.HTTP.Transport, token}}
 	config := s.Auth("placement", "cyborg") + "\nendpoint_override = " + s.URL("placement") + "\n[conductor]\nsweep_interval = 3600\n"
 	providers := placement.NewNoAuth(s.URL("placement"), client, placement.Config{Timeout: time.Minute})
-	f.start(providers, config)
+	f.start(newBenchDatabase(t), providers, config)
 	return realFleet{f, providers, s.MySQL(s.Name + "_placement")}
 }
 
@@ -148,7 +147,7 @@ type memoryFleet struct {
 	placement *memory.Placement
 }
 
-func startMemoryFleet(t *testing.T, size int) memoryFleet {
+func startMemoryFleet(t *testing.T, database benchDatabase, size int) memoryFleet {
 	handler := memory.New(nil)
 	f := memoryFleet{newBenchFleet(t, size), handler.Placement}
 	for _, host := range f.hosts {
@@ -158,7 +157,7 @@ func startMemoryFleet(t *testing.T, size int) memoryFleet {
 	f.allocate = func(s benchServer) error {
 		return f.placement.PutAllocations(s.id, nil, memory.Consumer{Project: s.project, User: benchUser, Allocations: s.listAllocations()})
 	}
-	f.start(f.placement, "[placement]\nauth_type = none\nendpoint_override = "+serveHTTP(t, countTrees(handler, &f.trees))+"\n")
+	f.start(database, f.placement, "[placement]\nauth_type = none\nendpoint_override = "+serveHTTP(t, countTrees(handler, &f.trees))+"\n")
 	return f
 }
 
@@ -211,13 +210,19 @@ func (f memoryFleet) copyProvider(original, name, root string) string {
 	return created.UUID
 }
 
-// newBenchDatabase creates a MariaDB database with the current schema.
-func newBenchDatabase(t *testing.T) (url string, db *sql.DB) {
+// benchDatabase is a MariaDB database with the current schema.
+type benchDatabase struct {
+	url string
+	db  *sql.DB
+}
+
+// newBenchDatabase creates a database on the server of the integration tests.
+func newBenchDatabase(t *testing.T) benchDatabase {
 	s := &peerstack.Stack{T: t, Name: "cyborg_test_" + uuid.NewString()[:8]}
 	s.CreateDatabase("cyborg")
-	url = s.DatabaseURL("cyborg")
+	url := s.DatabaseURL("cyborg")
 	upgradeSchema(t, url)
-	return url, s.MySQL(s.Name + "_cyborg")
+	return benchDatabase{url: url, db: s.MySQL(s.Name + "_cyborg")}
 }
 
 func upgradeSchema(t *testing.T, url string) {
