@@ -64,6 +64,46 @@ const flagConventions = "Flags can come before or after the command, and can be 
 	"`PROGRAM completion SHELL` prints a completion script for bash, zsh, fish or powershell.\n" +
 	"Python's flags `--log-config-append`, `--log-date-format`, `--use-journal` and `--watch-log-file` are accepted, but have no effect."
 
+// minSharingCommands is the number of commands from which the page explains a flag only once.
+const minSharingCommands = 5
+
+// listSharedFlags returns the flags that many commands accept with the same meaning, sorted by name.
+func listSharedFlags(commands []commandHelp) (shared []flagHelp) {
+	uses := map[flagHelp]int{}
+	for _, c := range commands {
+		for _, f := range c.flags {
+			uses[f]++
+			if uses[f] == minSharingCommands {
+				shared = append(shared, f)
+			}
+		}
+	}
+	slices.SortFunc(shared, func(a, b flagHelp) int { return strings.Compare(a.term, b.term) })
+	return shared
+}
+
+const sharedFlagConventions = "Each command names those of these flags that it accepts, and explains its other flags in a table.\n" +
+	"Every command with `--output` also accepts `--json`."
+
+// splitFlags returns the flags that the section of a command explains, and the formatted names of its shared flags.
+func splitFlags(t *testing.T, c commandHelp, shared []flagHelp) (own []flagHelp, sharedNames []string) {
+	t.Helper()
+	accepts := map[string]bool{}
+	for _, f := range c.flags {
+		name := strings.TrimSuffix(strings.Fields(f.term)[0], ",")
+		accepts[name] = true
+		if !slices.Contains(shared, f) {
+			own = append(own, f)
+		} else if name != "--json" {
+			sharedNames = append(sharedNames, formatCode(name))
+		}
+	}
+	if accepts["--output"] != accepts["--json"] {
+		t.Errorf("%s accepts only one of --output and --json, but the page says that they go together", c.name)
+	}
+	return own, sharedNames
+}
+
 func renderCommands(t *testing.T) string {
 	var page strings.Builder
 	writeFlags := func(flags []flagHelp) {
@@ -83,13 +123,20 @@ func renderCommands(t *testing.T) string {
 		}
 		page.WriteString(formatRow(links[0], strings.Join(links[1:], ", ")))
 	}
-	fmt.Fprintf(&page, "\n## Common flags\n\n%s\n", flagConventions)
+	fmt.Fprintf(&page, "\n## Common flags\n\nEvery command accepts these flags.\n%s\n", flagConventions)
 	writeFlags(programs[0][0].commonFlags)
+	shared := listSharedFlags(slices.Concat(programs...))
+	fmt.Fprintf(&page, "\n## Shared flags\n\n%s\n", sharedFlagConventions)
+	writeFlags(shared)
 	for _, commands := range programs {
 		heading := "##"
 		for _, c := range commands {
 			fmt.Fprintf(&page, "\n%s %s\n\n    %s\n\n%s\n", heading, c.name, c.usage, escapeMarkdown(strings.TrimSpace(c.summary+"\n"+c.details)))
-			writeFlags(c.flags)
+			own, sharedNames := splitFlags(t, c, shared)
+			writeFlags(own)
+			if len(sharedNames) > 0 {
+				fmt.Fprintf(&page, "\n[Shared flags](#shared-flags): %s\n", strings.Join(sharedNames, ", "))
+			}
 			if !c.isGroup {
 				fmt.Fprintf(&page, "\nExample: `%s`\n", c.example)
 			}
