@@ -1,0 +1,8 @@
+package agent
+
+import "sync/atomic"
+
+// CallCounter lets the agent check in with a fake conductor that embeds it.
+type CallCounter struct{ Calls atomic.Int64 }
+
+func (c *CallCounter) countCalls() int64 { return c.Calls.Load() }
