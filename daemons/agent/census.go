@@ -44,16 +44,17 @@ func isStale(err error) bool {
 
 // sendCensus lets the conductor move the stored devices to their current addresses. It must precede everything that
 // compares a stored address with the host. It makes no call while the bus stays the same.
-func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
+func (r *reportAttempt) sendCensus(ctx context.Context) error {
+	a := r.agent
 	state := &a.census
 	canSend := a.isHostReal.Load() && a.host.identify != nil && a.cfg.Conductor.SupportsObjectIndirection()
 	if !canSend {
 		return a.claimHostName(ctx, nil)
 	}
-	if len(scan().present) == 0 { // a bus that cannot be read is no evidence
+	if len(r.scan().present) == 0 { // a bus that cannot be read is no evidence
 		return a.claimHostName(ctx, &hardware.Census{})
 	}
-	census := a.takeCensus(scan().present)
+	census := a.takeCensus(r.scan().present)
 	state.functions = census.Functions
 	if err := a.claimHostName(ctx, &census); err != nil {
 		return err

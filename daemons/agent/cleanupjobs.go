@@ -82,18 +82,20 @@ func (a *Agent) conductorLedger() (l ledger.Conductor) {
 }
 
 // readLedger returns the entries of the stored devices that a [Cleaner] has reported.
-func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found *discovery) pool.Snapshot {
+func (r *reportAttempt) readLedger(ctx context.Context) pool.Snapshot {
+	a := r.agent
+	have := r.stored
 	a.cleanups.mu.Lock()
 	reader := a.cleanups.reader
 	store := a.cleanups.store
 	a.cleanups.mu.Unlock()
-	if have == nil || reader == nil || len(found.cleaners) == 0 || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
+	if have == nil || reader == nil || len(r.found.cleaners) == 0 || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
 		return pool.Snapshot{}
 	}
 	rows := map[pci.Address]*reconcile.Device{}
 	isRecordLost := false
 	for key, row := range indexDevices(have) {
-		if key.text == "" && row.NeedsCleanup() && found.hasCleaner(key.pci) {
+		if key.text == "" && row.NeedsCleanup() && r.found.hasCleaner(key.pci) {
 			rows[key.pci] = row
 			isRecordLost = isRecordLost || store.read(key.pci).IsPartial
 		}

@@ -58,14 +58,15 @@ func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
 }
 
 // applyCleanup calls markDevices, records which cards are no longer clean, and starts pending cleanups.
-func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *discovery, watch *cardWatch) error {
+func (r *reportAttempt) applyCleanup(ctx context.Context) error {
+	a := r.agent
 	hasCleaner := slices.ContainsFunc(a.cfg.Drivers, isCleaner)
-	if len(found.cleaners) == 0 && !hasCleaner {
+	if len(r.found.cleaners) == 0 && !hasCleaner {
 		return nil
 	}
-	have := store.last // nil if the conductor does not support object operations
+	have := r.stored // nil if the conductor does not support object operations
 	stored := indexDevices(have)
-	withheld, err := a.markDevices(ctx, store.period, stored, found)
+	withheld, err := r.markDevices(ctx, stored)
 	if err != nil {
 		return err
 	}
@@ -73,23 +74,23 @@ func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *dis
 	if err := a.followCleanedDevices(have); err != nil {
 		return err
 	}
-	found.matchByFunction(stored, withheld, a.sysfsRoot())
-	snapshot := a.readLedger(ctx, have, found)
+	r.found.matchByFunction(stored, withheld, a.sysfsRoot())
+	snapshot := r.readLedger(ctx)
 	if hasCleaner {
-		a.cleanups.watch.cards = listWatchedCards(stored, found, snapshot)
+		a.cleanups.watch.cards = listWatchedCards(stored, &r.found, snapshot)
 		a.cleanups.watch.heldByUnknown = listHeldByUnknown(stored, a.cleanups.watch.cards)
 	}
-	if err := watch.recordGaps(ctx, found); err != nil {
+	if err := r.recordGaps(ctx, &r.found); err != nil {
 		return err
 	}
-	for key, match := range found.byFunction {
+	for key, match := range r.found.byFunction {
 		if err := a.advanceCleanup(ctx, match, stored[key], snapshot); err != nil {
 			return fmt.Errorf("device %s: %w", key.pci, err)
 		}
 	}
-	for _, d := range found.devices {
+	for _, d := range r.found.devices {
 		key := reportedKey(d)
-		switch row, driver := stored[key], found.cleaners[key]; {
+		switch row, driver := stored[key], r.found.cleaners[key]; {
 		case driver == nil:
 		case withheld[key] != "":
 			if have != nil && a.cleanups.noteStatus(key, withheld[key]) {
@@ -112,54 +113,53 @@ func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *dis
 }
 
 // previewCleanup changes the devices as applyCleanup does, without side effects.
-func (a *Agent) previewCleanup(ctx context.Context, found *discovery) error {
-	if !slices.ContainsFunc(found.devices, found.needsMark) {
+func (r *reportAttempt) previewCleanup(ctx context.Context) error {
+	if !slices.ContainsFunc(r.found.devices, r.found.needsMark) {
 		return nil
 	}
-	store := &storedState{agent: a, period: &period{}}
-	if _, err := a.readStored(ctx, store); err != nil && !isConductorTooOld(err) {
+	if _, err := r.readStored(ctx); err != nil && !isConductorTooOld(err) {
 		return err
 	}
-	_, err := a.markDevices(ctx, store.period, indexDevices(store.last), found)
+	_, err := r.markDevices(ctx, indexDevices(r.stored))
 	return err
 }
 
 // markDevices adds [arq.CleanerMark] to the devices that need the mark. A device whose cleanup is not guaranteed is
 // withheld from new guests instead, and the reason is returned. The stored argument is nil if the conductor does not
 // support object operations.
-func (a *Agent) markDevices(
-	ctx context.Context, p *period, stored map[deviceKey]*reconcile.Device, found *discovery,
-) (withheld map[deviceKey]string, err error) {
+func (r *reportAttempt) markDevices(ctx context.Context, stored map[deviceKey]*reconcile.Device) (withheld map[deviceKey]string, err error) {
 	var isEnforced bool
-	if stored != nil && slices.ContainsFunc(found.devices, found.needsMark) {
-		if isEnforced, err = a.isCleanupEnforced(ctx, p); err != nil {
+	if stored != nil && slices.ContainsFunc(r.found.devices, r.found.needsMark) {
+		if isEnforced, err = r.isCleanupEnforced(ctx); err != nil {
 			return nil, err
 		}
 	}
 	withheld = map[deviceKey]string{}
-	for i, d := range found.devices {
+	for i, d := range r.found.devices {
 		switch key := reportedKey(d); {
-		case found.cleaners[key] == nil, stored != nil && !found.needsMark(d):
+		case r.found.cleaners[key] == nil, stored != nil && !r.found.needsMark(d):
 		case !isEnforced:
-			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonOldConductor
-		case key.text != "" || !canCleanWhole(found.cleaners[key], d):
-			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonShared
+			r.found.devices[i] = withholdDevice(*d, stored[key] != nil)
+			withheld[key] = reasonOldConductor
+		case key.text != "" || !canCleanWhole(r.found.cleaners[key], d):
+			r.found.devices[i] = withholdDevice(*d, stored[key] != nil)
+			withheld[key] = reasonShared
 		default:
 			marked := *d // modify a copy, because the driver may return d again
 			marked.StdBoardInfo = ovo.NullOf(arq.AddCleanerMark(d.StdBoardInfo.Value()))
-			found.devices[i] = &marked
+			r.found.devices[i] = &marked
 		}
 	}
 	return withheld, nil
 }
 
 // isCleanupEnforced asks whether the conductor honors [arq.CleanerMark].
-func (a *Agent) isCleanupEnforced(ctx context.Context, p *period) (bool, error) {
-	conductor, ok := a.cfg.Conductor.(FactConductor)
+func (r *reportAttempt) isCleanupEnforced(ctx context.Context) (bool, error) {
+	conductor, ok := r.agent.cfg.Conductor.(FactConductor)
 	if !ok {
 		return false, nil
 	}
-	answer, err := p.readFact(ctx, conductor, a.hostname(), cyborg.FactCleanup)
+	answer, err := r.period.readFact(ctx, conductor, r.agent.hostname(), cyborg.FactCleanup)
 	if err != nil && !cyborg.IsHostFactsUnsupported(err) {
 		return false, fmt.Errorf("ask whether the conductor enforces cleanup: %w", err)
 	}
@@ -206,12 +206,12 @@ func indexDevices(have *reconcile.Inventory) map[deviceKey]*reconcile.Device {
 	return index
 }
 
-// readStored reads the host's inventory if the RPC version cap allows it.
-func (a *Agent) readStored(ctx context.Context, store *storedState) (reconcile.Inventory, error) {
-	if !a.cfg.Conductor.SupportsObjectIndirection() {
-		return reconcile.Inventory{}, &IndirectionError{Feature: featureCleanup, Required: IndirectionVersion, Cap: a.cfg.Conductor.Cap()}
+// readStored returns the current inventory if the RPC version cap allows it.
+func (r *reportAttempt) readStored(ctx context.Context) (reconcile.Inventory, error) {
+	if !r.agent.cfg.Conductor.SupportsObjectIndirection() {
+		return reconcile.Inventory{}, &IndirectionError{Feature: featureCleanup, Required: IndirectionVersion, Cap: r.agent.cfg.Conductor.Cap()}
 	}
-	return store.Inventory(ctx, a.hostname())
+	return r.current(ctx)
 }
 
 func isConductorTooOld(err error) bool {

@@ -29,21 +29,13 @@ type watchedCard struct {
 	guestOfVF string             // a guest that is defined with one of the card's virtual functions now
 }
 
-// watchState is what one period's [cardWatch] leaves to the next. Only the report loop uses it.
+// watchState is what one period's watch of the cards leaves to the next. Only the report loop uses it.
 type watchState struct {
 	cards   map[pci.Address]*watchedCard // as last read from the conductor
 	parents map[pci.Address]pci.Address  // of the virtual functions that any scan has shown
 	bootID  string                       // empty if unknown
 	// heldByUnknown is the result of listHeldByUnknown for cards.
 	heldByUnknown []pci.Address
-}
-
-// cardWatch records the gaps that one period shows.
-type cardWatch struct {
-	agent  *Agent
-	scan   func() busScan
-	start  time.Time // precedes the scan
-	isDone bool
 }
 
 // listWatchedCards omits NVMe drives and the devices of a [Custodian].
@@ -64,32 +56,32 @@ func listWatchedCards(stored map[deviceKey]*reconcile.Device, found *discovery, 
 	return cards
 }
 
-// finish watches the cards of an earlier period if this one has failed before it could list them. A card can leave, or
+// finishWatch watches the cards of an earlier period if this one has failed before it could list them. A card can leave, or
 // get a guest, while no conductor answers.
-func (w *cardWatch) finish(ctx context.Context) {
-	if w.isDone || ctx.Err() != nil {
+func (r *reportAttempt) finishWatch(ctx context.Context) {
+	if r.hasWatched || ctx.Err() != nil {
 		return
 	}
-	if err := w.recordGaps(ctx, nil); err != nil {
-		w.agent.log.Error("cannot record whether devices are still clean", "error", err)
+	if err := r.recordGaps(ctx, nil); err != nil {
+		r.agent.log.Error("cannot record whether devices are still clean", "error", err)
 	}
 }
 
 // recordGaps updates the record of each watched card. found is nil if the period sends no report.
-func (w *cardWatch) recordGaps(ctx context.Context, found *discovery) error {
-	a := w.agent
-	w.isDone = true
+func (r *reportAttempt) recordGaps(ctx context.Context, found *discovery) error {
+	a := r.agent
+	r.hasWatched = true
 	store := a.cleanups.findStore()
 	if store == nil || len(a.cleanups.watch.cards) == 0 {
 		return nil
 	}
-	view := w.readHost()
+	view := r.readHost()
 	view.weighDefinitions(&a.cleanups.watch, store)
 	for _, card := range a.cleanups.watch.cards {
 		card.guestOfVF = view.findGuestOfVF(card)
 		record, isNewGap, err := store.recordGap(card, view)
 		if err == nil && found != nil {
-			err = w.protectUnreported(ctx, card, record, view, found)
+			err = r.protectUnreported(ctx, card, record, view)
 		}
 		if err == nil && found != nil {
 			err = a.endPrecautionIfUsed(ctx, card, record)
@@ -106,19 +98,20 @@ func (w *cardWatch) recordGaps(ctx context.Context, found *discovery) error {
 }
 
 // protectUnreported handles a card that its driver has not reported, and for which advanceCleanup therefore does not run.
-func (w *cardWatch) protectUnreported(ctx context.Context, card *watchedCard, record ownerRecord, view *hostView, found *discovery) error {
+func (r *reportAttempt) protectUnreported(ctx context.Context, card *watchedCard, record ownerRecord, view *hostView) error {
+	found := &r.found
 	isInReport := func(d *cyborg.DriverDevice) bool { return reportedKey(d) == deviceKey{pci: card.address} }
 	isFreeAndDirty := card.entry.State == nvme.Available && !card.entry.HasOwner && !record.isClean()
 	isPresent := !slices.ContainsFunc(card.functions, view.lacks)
-	conductor := w.agent.conductorLedger()
+	conductor := r.agent.conductorLedger()
 	switch {
 	case found.hasCleaner(card.address):
 	case view.isResetting(card) && !isPresent && !slices.ContainsFunc(found.devices, isInReport):
 		// The conductor would remove the device, and it would be cleaned as a new one.
-		found.devices = append(found.devices, w.agent.newStoredStubs([]reconcile.Device{*card.row})...)
+		found.devices = append(found.devices, r.agent.newStoredStubs([]reconcile.Device{*card.row})...)
 	case found.failed != nil && isFreeAndDirty && isPresent && !record.IsPartial && conductor.Cleanups.Doubt != nil:
 		// The devices of a failing driver stay schedulable.
-		return w.agent.markDirty(ctx, card.row.UUID, record)
+		return r.agent.markDirty(ctx, card.row.UUID, record)
 	}
 	return nil
 }
@@ -177,14 +170,14 @@ type hostView struct {
 
 // readHost must follow the reading of the stored devices. Nova removes a definition before it deletes the ARQs, so an
 // ordinary delete then never looks like a guest without an ARQ.
-func (w *cardWatch) readHost() *hostView {
-	a := w.agent
+func (r *reportAttempt) readHost() *hostView {
+	a := r.agent
 	state := &a.cleanups.watch
 	if state.parents == nil {
 		state.parents = map[pci.Address]pci.Address{}
 	}
 	state.bootID = a.readBootID()
-	scan := w.scan()
+	scan := r.scan()
 	view := &hostView{
 		bootID: state.bootID, isScanned: scan.err == nil && len(scan.present) > 0,
 		present: map[pci.Address]bool{}, unreadable: map[pci.Address]bool{}, resetting: map[pci.Address]bool{},
@@ -205,7 +198,7 @@ func (w *cardWatch) readHost() *hostView {
 	for address := range listUnscanned(scan, nil) {
 		view.unreadable[address] = !view.present[address]
 	}
-	justBefore := w.start.Add(-time.Nanosecond) // a reset may end in the same tick of the clock, and yet after the scan
+	justBefore := r.start.Add(-time.Nanosecond) // a reset may end in the same tick of the clock, and yet after the scan
 	for device := range a.cleanups.resets.heldSince(justBefore) {
 		if card := state.cards[device]; card != nil {
 			for _, function := range card.functions {

@@ -67,12 +67,13 @@ func (a *Agent) requestResync() {
 
 // syncCustodians passes the stored inventory to every [Custodian]. If the inventory cannot be read, the report must be
 // skipped, because known drives would look new.
-func (a *Agent) syncCustodians(ctx context.Context, scan func() busScan, store *storedState) error {
+func (r *reportAttempt) syncCustodians(ctx context.Context) error {
+	a := r.agent
 	if !slices.ContainsFunc(a.cfg.Drivers, CleansDevices) {
 		return nil
 	}
 	a.cleanups.removeFinished()
-	have, err := a.readStored(ctx, store)
+	have, err := r.readStored(ctx)
 	if isConductorTooOld(err) {
 		a.warnOnce(warnUnenforced, "error", err)
 		if a.feature == "" {
@@ -82,8 +83,7 @@ func (a *Agent) syncCustodians(ctx context.Context, scan func() busScan, store *
 	if err != nil {
 		return fmt.Errorf("%s: %w", cmp.Or(a.feature, featureStubs), err)
 	}
-	store.fresh = true
-	if err := a.recognizeStored(scan, have.Devices); err != nil {
+	if err := r.recognizeStored(have.Devices); err != nil {
 		return err
 	}
 	for _, c := range a.custodians() {

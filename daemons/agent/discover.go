@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -27,9 +26,9 @@ type discovery struct {
 // isIncomplete reports whether the host may have stored devices that no driver reported.
 func (d *discovery) isIncomplete() bool { return d.failed != nil || d.noRules != nil }
 
-// discover runs discovery on every driver. It fails if all drivers fail or if any returns a ConfigError. start must
-// precede the scan that the drivers share.
-func (a *Agent) discover(ctx context.Context, start time.Time) (discovery, error) {
+// discover runs discovery on every driver and sets r.found. It fails if all drivers fail or if any returns a ConfigError.
+func (r *reportAttempt) discover(ctx context.Context) error {
+	a := r.agent
 	all := discovery{present: map[deviceKey]bool{}, byDriver: map[string][]*cyborg.DriverDevice{}}
 	var failures, noRules []error
 	silent := 0 // number of drivers that failed and returned no devices
@@ -42,7 +41,7 @@ func (a *Agent) discover(ctx context.Context, start time.Time) (discovery, error
 			continue
 		}
 		if _, config := errors.AsType[*ConfigError](err); config {
-			return discovery{}, err
+			return err
 		}
 		missing, ok := errors.AsType[*NoRulesError](err)
 		if !ok {
@@ -59,10 +58,11 @@ func (a *Agent) discover(ctx context.Context, start time.Time) (discovery, error
 	}
 	all.failed, all.noRules = errors.Join(failures...), errors.Join(noRules...)
 	if silent == len(a.cfg.Drivers) {
-		return discovery{}, all.failed
+		return all.failed
 	}
-	a.stubUnsettledCards(&all, start)
-	return all, nil
+	a.stubUnsettledCards(&all, r.start)
+	r.found = all
+	return nil
 }
 
 // discoverDriver returns the valid devices of one driver. Errors are prefixed with the driver name.
@@ -85,24 +85,23 @@ func (a *Agent) discoverDriver(ctx context.Context, d Driver) ([]*cyborg.DriverD
 //
 // If the inventory was already read for this report, it is reused, because reconciliation does not modify undiscovered
 // devices.
-func (a *Agent) addStubs(ctx context.Context, store *storedState, found *discovery) error {
-	if store.last == nil {
-		if _, err := store.Inventory(ctx, a.hostname()); err != nil {
-			return err
-		}
+func (r *reportAttempt) addStubs(ctx context.Context) error {
+	stored, err := r.current(ctx)
+	if err != nil {
+		return err
 	}
-	reported := make(map[deviceKey]bool, len(found.devices))
-	for _, d := range found.devices {
+	reported := make(map[deviceKey]bool, len(r.found.devices))
+	for _, d := range r.found.devices {
 		reported[deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())] = true
 	}
 	var unreported []reconcile.Device
-	for _, d := range store.last.Devices {
+	for _, d := range stored.Devices {
 		at := deviceKeyOf(d.ControlPath.Info)
-		if !reported[at] && (found.failed != nil || found.present[at]) {
+		if !reported[at] && (r.found.failed != nil || r.found.present[at]) {
 			unreported = append(unreported, d)
 		}
 	}
-	found.devices = append(found.devices, a.newStoredStubs(unreported)...)
+	r.found.devices = append(r.found.devices, r.agent.newStoredStubs(unreported)...)
 	return nil
 }
 

@@ -37,22 +37,23 @@ type inspectionState struct {
 }
 
 // takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
-func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, found *discovery) (*hardware.Inspection, error) {
+func (r *reportAttempt) takeInspection() (*hardware.Inspection, error) {
+	a := r.agent
 	guests := a.guests.Read()
-	notices := a.updateProtections(scan, found, guests.Problem)
+	notices := r.updateProtections(guests.Problem)
 	isWanted := a.isHostReal.Load() || a.cfg.Inspector != nil
-	if !isWanted || len(scan().present) == 0 { // a bus that cannot be read is no evidence
+	if !isWanted || len(r.scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil, nil
 	}
-	reported, err := toReconcileDevices(found.devices)
+	reported, err := toReconcileDevices(r.found.devices)
 	if err != nil {
 		return nil, err
 	}
 	var storedDevices []reconcile.Device
-	if stored != nil {
-		storedDevices = stored.Devices
+	if r.stored != nil {
+		storedDevices = r.stored.Devices
 	}
-	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
+	in := a.inspect(r.scan(), hardware.ListRoles(storedDevices, reported))
 	in.BootID = a.readBootID()
 	in.Census = a.census.digest
 	if !a.census.isResent {
@@ -62,7 +63,7 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	in.OtherDefinitions = hardware.SelectOtherDefinitions(guests.Definitions, guests.Others, storedDevices)
 	in.Unreadable = guests.Unreadable
 	in.Notices = notices
-	if stored != nil { // otherwise every mediated device would seem to lack its handle
+	if r.stored != nil { // otherwise every mediated device would seem to lack its handle
 		in.Mdevs = a.surveyMdevs(hardware.ListMdevCards(storedDevices, reported), guests)
 	}
 	a.logNewFindings(in.Findings)

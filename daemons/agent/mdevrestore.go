@@ -62,13 +62,14 @@ func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
 
 // restoreWithoutReport recreates mediated devices after a failed discovery. It does nothing if the cause of the failure
 // is a configuration error.
-func (a *Agent) restoreWithoutReport(ctx context.Context, store *storedState, cause error) {
+func (r *reportAttempt) restoreWithoutReport(ctx context.Context, cause error) {
+	a := r.agent
 	_, isFatal := errors.AsType[*ConfigError](cause)
 	hasMediator := a.cfg.FallbackMediator != nil || a.findMediator(deviceKey{}) >= 0
 	if isFatal || !hasMediator {
 		return
 	}
-	if have, err := a.readStored(ctx, store); err == nil { // otherwise the next report retries
+	if have, err := r.readStored(ctx); err == nil { // otherwise the next report retries
 		a.restoreMdevs(ctx, &have)
 	}
 }

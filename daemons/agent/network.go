@@ -37,18 +37,19 @@ func (a *Agent) loadNetworks() {
 
 // hideNetworks prepares a report that could not be compared with the stored handles. It removes physical_network from
 // handles that never had it, and replaces the devices that may have it with stubs.
-func (a *Agent) hideNetworks(found *discovery) {
-	devices := findNetworkDevices(found)
+func (r *reportAttempt) hideNetworks() {
+	a := r.agent
+	devices := findNetworkDevices(&r.found)
 	if len(devices) > 0 {
 		removeAttachInfoKeys(devices, arq.KeyPhysicalNetwork)
 		a.warnOnce("physical_network is not reported, because it needs conductor RPC 1.1; Neutron ports cannot use the devices that lack it")
 	}
-	for i, d := range found.devices {
+	for i, d := range r.found.devices {
 		path := controlPathOf(d)
 		isListed := slices.Contains(a.networks.addresses, formatAddress(path))
 		mayHaveKey := isListed || (a.networks.isUnknown && slices.Contains(devices, d))
 		if mayHaveKey && !d.Stub.Value() {
-			found.devices[i] = newStub(path, nil)
+			r.found.devices[i] = newStub(path, nil)
 			a.warnOnce("devices stored with a physical_network are left unchanged without conductor RPC 1.1; "+
 				"after cyborg-dbsync prepare-downgrade, delete the file and restart the agent", "file", a.cfg.NetworksFile)
 		}
@@ -71,14 +72,15 @@ func findNetworkDevices(found *discovery) (devices []*cyborg.DriverDevice) {
 
 // trackNetworks updates the [networkState]. Call it before any handle is written. If the state cannot be saved, it
 // removes physical_network from the devices that would gain it.
-func (a *Agent) trackNetworks(found *discovery, stored reconcile.Inventory) {
+func (r *reportAttempt) trackNetworks(stored reconcile.Inventory) {
+	a := r.agent
 	var have, want []string
 	for _, d := range stored.Devices {
 		if d.Type == pci.DeviceType && hasStoredNetwork(d) {
 			have = append(have, formatAddress(d.ControlPath))
 		}
 	}
-	devices := findNetworkDevices(found)
+	devices := findNetworkDevices(&r.found)
 	for _, d := range devices {
 		want = append(want, formatAddress(controlPathOf(d)))
 	}

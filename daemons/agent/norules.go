@@ -23,15 +23,16 @@ type NoRulesError struct {
 func (e *NoRulesError) Error() string { return e.Reason }
 
 // handleNoRules warns once about drivers without selection rules and calls Config.NoRules. err is the result of
-// [Agent.prepareReport]. If err shows that the conductor cannot list stored devices, the returned error also wraps the
+// prepareReport. If err shows that the conductor cannot list stored devices, the returned error also wraps the
 // *[NoRulesError].
-func (a *Agent) handleNoRules(found *discovery, err error) error {
-	missing := found.noRules
+func (r *reportAttempt) handleNoRules(err error) error {
+	a := r.agent
+	missing := r.found.noRules
 	_, capped := errors.AsType[*IndirectionError](err)
 	_, tooOld := errors.AsType[*cyborgrpc.TooOldError](err)
 	switch {
 	case missing == nil:
-	case found.failed == nil && (capped || tooOld):
+	case r.found.failed == nil && (capped || tooOld):
 		missing = fmt.Errorf("%w; nothing is reported until this is fixed: %w", missing, err)
 		err = missing
 		a.warnOnce("report withheld: a driver has no rules, and stored devices cannot be read from the conductor", "error", err)

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -12,24 +11,26 @@ import (
 // Preview returns the devices that a report would contain now, or the error that would prevent the report. Unlike a
 // report, it does not update attach handles. It may be called while the agent runs.
 func (a *Agent) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
-	start := time.Now()
-	busscan.CacheOf(a.cfg.PCI).Discard() // a running report's scan precedes start
-	found, err := a.discover(ctx, start)
+	r := a.newAttempt(&period{})
+	busscan.CacheOf(a.cfg.PCI).Discard() // a running report's scan precedes r.start
+	err := r.discover(ctx)
 	if err == nil {
-		_, err = a.prepareSets(ctx, &storedState{agent: a, period: &period{}}, &found)
+		_, err = r.prepareSets(ctx)
 	}
-	removeAttachInfoKeys(found.devices, a.unsupportedKeys()...)
+	removeAttachInfoKeys(r.found.devices, a.unsupportedKeys()...)
 	if err == nil {
-		err = a.previewCleanup(ctx, &found)
+		r.forgetStored() // a report may be running, so each step reads for itself
+		err = r.previewCleanup(ctx)
 	}
-	if err != nil || !found.isIncomplete() {
-		return found.devices, err
+	if err != nil || !r.found.isIncomplete() {
+		return r.found.devices, err
 	}
 	if !a.cfg.Conductor.SupportsObjectIndirection() {
-		return nil, errors.Join(found.noRules, a.checkReportableWithoutStubs(&found))
+		return nil, errors.Join(r.found.noRules, r.checkReportableWithoutStubs())
 	}
-	if err := a.addStubs(ctx, &storedState{agent: a, period: &period{}}, &found); err != nil {
-		return nil, errors.Join(found.failed, found.noRules, err)
+	r.forgetStored()
+	if err := r.addStubs(ctx); err != nil {
+		return nil, errors.Join(r.found.failed, r.found.noRules, err)
 	}
-	return found.devices, nil
+	return r.found.devices, nil
 }

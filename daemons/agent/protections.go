@@ -100,29 +100,31 @@ func listMissingMethods(d Driver, devices []*cyborg.DriverDevice) (methods []str
 }
 
 // announceProtections logs the notices of a real host once. It runs before the first call, which may fail.
-func (a *Agent) announceProtections(scan func() busScan) {
-	if a.protections.isHostChecked || !a.isHostReal.Load() || len(scan().present) == 0 {
+func (r *reportAttempt) announceProtections() {
+	a := r.agent
+	if a.protections.isHostChecked || !a.isHostReal.Load() || len(r.scan().present) == 0 {
 		return
 	}
 	a.protections.isHostChecked = true
-	facts := a.checkHost(scan(), a.guests.Read().Problem)
+	facts := a.checkHost(r.scan(), a.guests.Read().Problem)
 	a.logNotices(protection.List(facts))
 }
 
 // updateProtections returns the notices of a period that has sent its census, and logs the new ones.
-func (a *Agent) updateProtections(scan func() busScan, found *discovery, guestsErr error) []protection.Notice {
+func (r *reportAttempt) updateProtections(guestsErr error) []protection.Notice {
+	a := r.agent
 	facts := a.checkConfigured()
 	// Invented devices are no surprise with a fake conductor. Those of the fake driver have no PCI functions.
 	_, mayBeInService := a.cfg.Conductor.(FactConductor)
 	switch {
-	case a.isHostReal.Load() && len(scan().present) > 0:
-		facts = a.checkHost(scan(), guestsErr)
-		facts.Drivers = checkDrivers(a.cfg.Drivers, found)
+	case a.isHostReal.Load() && len(r.scan().present) > 0:
+		facts = a.checkHost(r.scan(), guestsErr)
+		facts.Drivers = checkDrivers(a.cfg.Drivers, &r.found)
 		if a.census.digest == "" {
 			facts.Census = cmp.Or(facts.Census, errNoCensus)
 		}
-	case mayBeInService && len(listUses(found.devices)) > 0:
-		facts.Bus = cmp.Or(facts.Bus, scan().err, errNotOnBus)
+	case mayBeInService && len(listUses(r.found.devices)) > 0:
+		facts.Bus = cmp.Or(facts.Bus, r.scan().err, errNotOnBus)
 	}
 	notices := protection.List(facts)
 	a.logNotices(notices)

@@ -20,22 +20,25 @@ import (
 var errHostRecognized = errors.New("the devices have been found on the PCI bus")
 
 // recognizeHost looks for the discovered devices on the bus. If it finds one, it sends the first census or returns errHostRecognized.
-func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *storedState, found *discovery) error {
-	if !a.needsRecognition(scan) || !a.searchBus(ctx, scan().present, store, found) {
+func (r *reportAttempt) recognizeHost(ctx context.Context) error {
+	a := r.agent
+	if !r.needsRecognition() || !r.searchBus(ctx) {
 		return nil
 	}
 	if slices.ContainsFunc(a.cfg.Drivers, CleansDevices) { // the stored devices must be read after the census, but before the discovery
 		return a.acceptHostAndRestart()
 	}
 	a.isHostReal.Store(true)
-	*store = storedState{agent: a, period: store.period} // the census can move what has been read
-	a.announceProtections(scan)
-	return a.sendCensus(ctx, scan)
+	r.forgetStored() // the census can move what has been read
+	r.announceProtections()
+	return r.sendCensus(ctx)
 }
 
 // searchBus reports whether a discovered device is on the bus. If a driver has none, it also looks for the stored ones.
-func (a *Agent) searchBus(ctx context.Context, present []pci.Device, store *storedState, found *discovery) bool {
-	reported, _ := toReconcileDevices(found.devices) // an invalid device fails the report later
+func (r *reportAttempt) searchBus(ctx context.Context) bool {
+	a := r.agent
+	present := r.scan().present
+	reported, _ := toReconcileDevices(r.found.devices) // an invalid device fails the report later
 	reported = slices.DeleteFunc(reported, func(d reconcile.Device) bool { return d.Stub })
 	if containsMatch(reported, present, isAtOwnAddress) {
 		return true
@@ -43,16 +46,15 @@ func (a *Agent) searchBus(ctx context.Context, present []pci.Device, store *stor
 	for _, d := range reported {
 		a.invented[deviceKeyOf(d.ControlPath.Info)] = true
 	}
-	mayLackDevices := len(reported) == 0 || found.hasEmptyDriver()
+	mayLackDevices := len(reported) == 0 || r.found.hasEmptyDriver()
 	if !mayLackDevices || !a.canSendFacts() {
 		return false
 	}
 	// A renumbering can leave a driver without devices, while servers still hold the stored addresses.
-	stored, err := store.Inventory(ctx, a.hostname())
+	stored, err := r.current(ctx)
 	if err != nil {
 		return false // the next period looks again
 	}
-	store.fresh = true
 	isInvented := func(d reconcile.Device) bool { return a.invented[deviceKeyOf(d.ControlPath.Info)] }
 	missing := slices.DeleteFunc(slices.Clone(stored.Devices), isInvented)
 	return containsMatch(missing, present, hasAddressOf) || containsMatch(missing, present, hasModelOf)
@@ -70,18 +72,18 @@ func (d *discovery) hasEmptyDriver() bool {
 }
 
 // recognizeStored looks for stored devices on the bus, where they may have moved. It can return errHostRecognized.
-func (a *Agent) recognizeStored(scan func() busScan, stored []reconcile.Device) error {
-	if !a.needsRecognition(scan) {
+func (r *reportAttempt) recognizeStored(stored []reconcile.Device) error {
+	if !r.needsRecognition() {
 		return nil
 	}
-	if containsMatch(stored, scan().present, isAtOwnAddress) || containsMatch(stored, scan().present, hasModelOf) {
-		return a.acceptHostAndRestart()
+	if containsMatch(stored, r.scan().present, isAtOwnAddress) || containsMatch(stored, r.scan().present, hasModelOf) {
+		return r.agent.acceptHostAndRestart()
 	}
 	return nil
 }
 
-func (a *Agent) needsRecognition(scan func() busScan) bool {
-	return !a.isHostReal.Load() && a.host.identify != nil && len(scan().present) > 0
+func (r *reportAttempt) needsRecognition() bool {
+	return !r.agent.isHostReal.Load() && r.agent.host.identify != nil && len(r.scan().present) > 0
 }
 
 func (a *Agent) acceptHostAndRestart() error {

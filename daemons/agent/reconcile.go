@@ -17,15 +17,15 @@ import (
 //
 // If the conductor is too old, reconcile normally warns once and skips this work. It fails instead if the feature
 // argument names a feature that depends on this work.
-func (a *Agent) reconcile(ctx context.Context, store *storedState, found *discovery, feature string) error {
-	devices := found.devices
-	report, err := a.applyManaged(ctx, store, found)
+func (r *reportAttempt) reconcile(ctx context.Context, feature string) error {
+	devices := r.found.devices
+	report, err := r.applyManaged(ctx)
 	var tooOld *cyborgrpc.TooOldError
 	switch {
 	case errors.As(err, &tooOld) && feature == "":
-		a.warnOnce("the conductor is too old; reporting without checking stored state", "error", err)
-		a.stripMetadata(devices, arq.KeyStateful, arq.KeyNUMANode)
-		a.hideNetworks(found)
+		r.agent.warnOnce("the conductor is too old; reporting without checking stored state", "error", err)
+		r.agent.stripMetadata(devices, arq.KeyStateful, arq.KeyNUMANode)
+		r.hideNetworks()
 		return nil
 	case errors.As(err, &tooOld):
 		return fmt.Errorf("%s: %w", feature, err)
@@ -40,14 +40,14 @@ func (a *Agent) reconcile(ctx context.Context, store *storedState, found *discov
 
 // applyManaged brings the stored attach handles in line with the discovered managed mode and returns the devices to
 // report.
-func (a *Agent) applyManaged(ctx context.Context, store *storedState, found *discovery) ([]reconcile.Device, error) {
-	stored, err := store.Inventory(ctx, a.hostname())
+func (r *reportAttempt) applyManaged(ctx context.Context) ([]reconcile.Device, error) {
+	a := r.agent
+	stored, err := r.current(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the inventory of host %s: %w", a.hostname(), err)
 	}
-	store.fresh = true
-	a.trackNetworks(found, stored)
-	discovered, err := toReconcileDevices(found.devices)
+	r.trackNetworks(stored)
+	discovered, err := toReconcileDevices(r.found.devices)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (a *Agent) applyManaged(ctx context.Context, store *storedState, found *dis
 	if !a.cfg.NUMANodes {
 		keep = []string{arq.KeyNUMANode}
 	}
-	done, err := reconcile.ApplyManagedKeeping(ctx, store, a.hostname(), discovered, keep...)
+	done, err := reconcile.ApplyManagedKeeping(ctx, &managedStore{attempt: r}, a.hostname(), discovered, keep...)
 	var conflict *reconcile.ManagedConflictError
 	var invalid *reconcile.InvalidInfoError
 	if errors.As(err, &conflict) || errors.As(err, &invalid) {
@@ -67,27 +67,19 @@ func (a *Agent) applyManaged(ctx context.Context, store *storedState, found *dis
 	return done.Report, err
 }
 
-// storedState reads and updates the host's stored state during one report.
-type storedState struct {
-	agent  *Agent
-	period *period
-	last   *reconcile.Inventory // the latest inventory read, or nil
-	fresh  bool                 // the next Inventory call may reuse last
+// managedStore is the [reconcile.ManagedStore] of one attempt.
+type managedStore struct {
+	attempt *reportAttempt
+	// hasTriedUpdate means that the attempt's inventory may be outdated.
+	hasTriedUpdate bool
 }
 
-// Inventory implements [reconcile.ManagedStore] with five collection reads, regardless of the number of devices.
-func (p *storedState) Inventory(ctx context.Context, host string) (reconcile.Inventory, error) {
-	if p.fresh {
-		p.fresh = false
-		return *p.last, nil
+// Inventory implements [reconcile.ManagedStore].
+func (s *managedStore) Inventory(ctx context.Context, _ string) (reconcile.Inventory, error) {
+	if s.hasTriedUpdate {
+		return s.attempt.reload(ctx)
 	}
-	lists, err := p.period.readLists(ctx, p.agent.cfg.Inventory, host)
-	if err != nil {
-		return reconcile.Inventory{}, err
-	}
-	stored := inventory.Stored(host, lists)
-	p.last = &stored
-	return stored, nil
+	return s.attempt.current(ctx)
 }
 
 // Stored reads a host's inventory from the conductor, in the form passed to [Custodian.Stored].
@@ -117,9 +109,11 @@ func readLists(ctx context.Context, from Inventory, host string) (l inventory.Li
 }
 
 // UpdateAttachInfo implements [reconcile.ManagedStore].
-func (p *storedState) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpdate) error {
+func (s *managedStore) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpdate) error {
+	a := s.attempt.agent
+	s.hasTriedUpdate = true
 	h := u.Handle
-	_, err := p.agent.cfg.Inventory.UpdateAttachInfo(ctx, cyborg.AttachInfoUpdate{
+	_, err := a.cfg.Inventory.UpdateAttachInfo(ctx, cyborg.AttachInfoUpdate{
 		UUID: h.UUID, AttachInfo: u.To, RequireUnallocated: u.RequireUnallocated,
 		Expected: cyborg.HandleExpectation{
 			DeployableID: u.Deployable.ID, DeployableName: u.Deployable.Name,
@@ -136,7 +130,7 @@ func (p *storedState) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpda
 	case err != nil:
 		return err
 	}
-	p.agent.log.Info("attach handle updated in place", "handle", h.UUID, "from", h.Info, "to", u.To)
+	a.log.Info("attach handle updated in place", "handle", h.UUID, "from", h.Info, "to", u.To)
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
-	"github.com/go-cyborg/cyborg/internal/busscan"
 )
 
 const (
@@ -44,16 +43,15 @@ func (a *Agent) refuseStart(ctx context.Context, problems []error) error {
 
 // sendLastCensus sends the census under the name that has the host's devices. No report will show which name that is.
 func (a *Agent) sendLastCensus(ctx context.Context) error {
-	var bus busScan
-	if bus.present, bus.warnings, bus.err = busscan.Scan(a.pciTree()); bus.err != nil {
-		return bus.err
+	r := a.newAttempt(&period{})
+	if err := r.scan().err; err != nil {
+		return err
 	}
-	scan := func() busScan { return bus }
-	if a.needsRecognition(scan) && !a.searchBus(ctx, bus.present, &storedState{agent: a, period: &period{}}, &discovery{}) {
+	if r.needsRecognition() && !r.searchBus(ctx) {
 		return errors.New("no stored device was recognized on the PCI bus")
 	}
 	a.isHostReal.Store(true)
-	if err := a.sendCensus(ctx, scan); err != nil {
+	if err := r.sendCensus(ctx); err != nil {
 		return err
 	}
 	if a.census.digest == "" {
@@ -71,7 +69,7 @@ func (a *Agent) sendLastCensus(ctx context.Context) error {
 		return err
 	}
 	a.setHostname(a.cfg.OtherName)
-	return a.sendCensus(ctx, scan)
+	return r.sendCensus(ctx)
 }
 
 // addMoves adds to a refusal what the last census has shown about the addresses that the refusal names.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -34,17 +32,16 @@ func (a *Agent) runPeriod(ctx context.Context, p *period) error {
 	return err
 }
 
-// reportOnce sends one report under the current host name. It starts again if the conductor lacks the last census, because
-// the stored addresses that it has read may then be outdated.
+// reportOnce sends one report under the current host name. [reportAttempt.discoverAndReport] explains the restarts.
 func (a *Agent) reportOnce(ctx context.Context, p *period) error {
-	err := a.discoverAndReport(ctx, p)
+	err := a.newAttempt(p).discoverAndReport(ctx)
 	if errors.Is(err, errHostRecognized) {
-		err = a.discoverAndReport(ctx, p)
+		err = a.newAttempt(p).discoverAndReport(ctx)
 	}
 	if errors.Is(err, errStaleCensus) {
 		a.census.digest = ""
 		a.census.isResent = true
-		err = a.discoverAndReport(ctx, p)
+		err = a.newAttempt(p).discoverAndReport(ctx)
 		a.census.isResent = false
 	}
 	return err
@@ -57,60 +54,71 @@ type report struct {
 	devices    []*cyborg.DriverDevice
 }
 
-func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
-	start := time.Now()
+// discoverAndReport makes one attempt to report. Its steps are:
+//
+//  1. Send the census, so that the stored addresses are current before anything reads them.
+//  2. If a driver cleans devices, read the inventory and pass it to each [Custodian].
+//  3. Discover the devices.
+//  4. Until the host is recognized, look for its devices on the bus. Step 1 sends no census before that, so a match sends it here.
+//  5. Match the devices with the inventory: sets, managed mode and stubs.
+//  6. Recreate missing mediated devices. This also follows a failure of step 5, or a transient one of step 3.
+//  7. Record which cards are no longer clean, and start pending cleanups. A failed attempt still records the cards.
+//  8. Send the inspection, the topology and the devices, unless the check-in has shown that nothing changed.
+//
+// Two errors make reportOnce start a new attempt, each at most once and in this order:
+//
+//   - errHostRecognized, from step 2 or 4 on a host that cleans devices. Its drivers need an inventory that follows the census.
+//   - errStaleCensus, from step 8. The conductor lacks the last census, so the addresses that were read may be outdated.
+func (r *reportAttempt) discoverAndReport(ctx context.Context) error {
+	a := r.agent
 	shared := busscan.CacheOf(a.cfg.PCI)
 	shared.Open()
 	defer shared.Close()
-	scan := sync.OnceValue(func() (s busScan) {
-		s.present, s.warnings, s.err = busscan.Scan(a.pciTree())
-		return s
-	})
-	a.announceProtections(scan)
-	watch := &cardWatch{agent: a, scan: scan, start: start}
-	defer watch.finish(ctx)
-	if err := a.sendCensus(ctx, scan); err != nil {
+	r.announceProtections()
+	defer r.finishWatch(ctx)
+	if err := r.sendCensus(ctx); err != nil {
 		return err
 	}
-	ctx = ledger.WithListing(ctx, &p.stored.drives, p.isUnchanged)
-	store := &storedState{agent: a, period: p}
-	if err := a.syncCustodians(ctx, scan, store); err != nil {
+	ctx = ledger.WithListing(ctx, &r.period.stored.drives, r.period.isUnchanged)
+	if err := r.syncCustodians(ctx); err != nil {
 		return err
 	}
-	found, err := a.discover(ctx, start)
-	if err := a.recognizeHost(ctx, scan, store, &found); err != nil {
+	err := r.discover(ctx)
+	if err := r.recognizeHost(ctx); err != nil {
 		return err
 	}
 	if err != nil {
-		a.restoreWithoutReport(ctx, store, err)
+		r.restoreWithoutReport(ctx, err)
 		return err
 	}
 	if a.cfg.Discovered != nil {
-		a.cfg.Discovered(found.byDriver)
+		a.cfg.Discovered(r.found.byDriver)
 	}
-	err = a.prepareReport(ctx, store, &found)
-	a.restoreMdevs(ctx, store.last)
-	if err := a.handleNoRules(&found, err); err != nil {
+	err = r.prepareReport(ctx)
+	a.restoreMdevs(ctx, r.stored)
+	if err := r.handleNoRules(err); err != nil {
 		return err
 	}
-	if found.failed != nil {
-		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
+	if r.found.failed != nil {
+		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", r.found.failed)
 	}
-	if err := a.applyCleanup(ctx, store, &found, watch); err != nil {
+	if err := r.applyCleanup(ctx); err != nil {
 		return err
 	}
-	inspection, err := a.takeInspection(scan, store.last, &found)
+	inspection, err := r.takeInspection()
 	if err != nil {
 		return err
 	}
-	r := &report{inspection: inspection, topology: a.takeTopology(scan, found.devices), devices: found.devices}
-	return a.sendIfNeeded(ctx, p, r)
+	content := &report{inspection: inspection, topology: r.takeTopology(), devices: r.found.devices}
+	return r.sendIfNeeded(ctx, content)
 }
 
 // sendIfNeeded sends a report, unless both it and the stored state are those of the baseline.
-func (a *Agent) sendIfNeeded(ctx context.Context, p *period, r *report) (err error) {
+func (r *reportAttempt) sendIfNeeded(ctx context.Context, content *report) (err error) {
+	a := r.agent
+	p := r.period
 	if p.conductor != nil {
-		if p.sent, err = a.digestReport(r); err != nil {
+		if p.sent, err = a.digestReport(content); err != nil {
 			return err
 		}
 	}
@@ -118,61 +126,62 @@ func (a *Agent) sendIfNeeded(ctx context.Context, p *period, r *report) (err err
 		p.isQuiet = true
 		p.isInspected = true
 		p.isTopologySaved = true
-		a.log.Debug("checked in", "devices", len(r.devices))
+		a.log.Debug("checked in", "devices", len(content.devices))
 		return nil
 	}
-	if p.isInspected, err = a.sendInspection(ctx, r.inspection); err != nil {
+	if p.isInspected, err = a.sendInspection(ctx, content.inspection); err != nil {
 		return err
 	}
-	if p.isTopologySaved, err = a.sendTopology(ctx, r.topology, r.devices); err != nil {
+	if p.isTopologySaved, err = a.sendTopology(ctx, content.topology, content.devices); err != nil {
 		return err
 	}
-	switch err := a.cfg.Conductor.ReportData(ctx, a.hostname(), r.devices); {
+	switch err := a.cfg.Conductor.ReportData(ctx, a.hostname(), content.devices); {
 	case isStale(err): // the report has found the devices of the host's former name
 		return errStaleCensus
 	case err != nil:
-		return fmt.Errorf("report %d devices: %w", len(r.devices), err)
+		return fmt.Errorf("report %d devices: %w", len(content.devices), err)
 	}
-	a.log.Debug("reported", "devices", len(r.devices))
+	a.log.Debug("reported", "devices", len(content.devices))
 	return nil
 }
 
 // prepareReport merges the discovered devices with stored state, if the RPC version cap allows reading it.
-func (a *Agent) prepareReport(ctx context.Context, store *storedState, found *discovery) error {
-	areSetsWithheld, err := a.prepareSets(ctx, store, found)
+func (r *reportAttempt) prepareReport(ctx context.Context) error {
+	a := r.agent
+	areSetsWithheld, err := r.prepareSets(ctx)
 	if err != nil {
-		return errors.Join(found.failed, err)
+		return errors.Join(r.found.failed, err)
 	}
 	if areSetsWithheld {
 		a.warnOnce("sets withheld from new guests", "error", errSetsUnsupported)
 	}
-	a.stripMetadata(found.devices, a.unsupportedKeys()...)
+	a.stripMetadata(r.found.devices, a.unsupportedKeys()...)
 	if !a.cfg.Conductor.SupportsObjectIndirection() {
-		a.hideNetworks(found)
-		return a.checkReportableWithoutStubs(found)
+		r.hideNetworks()
+		return r.checkReportableWithoutStubs()
 	}
 	feature := a.feature
-	if feature == "" && found.isIncomplete() {
+	if feature == "" && r.found.isIncomplete() {
 		feature = featureStubs
 	}
-	err = a.reconcile(ctx, store, found, feature)
-	if err == nil && found.isIncomplete() {
-		err = a.addStubs(ctx, store, found)
+	err = r.reconcile(ctx, feature)
+	if err == nil && r.found.isIncomplete() {
+		err = r.addStubs(ctx)
 	}
 	if err != nil {
-		return errors.Join(found.failed, err)
+		return errors.Join(r.found.failed, err)
 	}
 	return nil
 }
 
 // checkReportableWithoutStubs returns an error if discovery was incomplete. Such a report needs stubs, which cannot be
 // built without stored state.
-func (a *Agent) checkReportableWithoutStubs(found *discovery) error {
+func (r *reportAttempt) checkReportableWithoutStubs() error {
 	switch {
-	case found.failed != nil:
-		return found.failed
-	case found.noRules != nil:
-		return &IndirectionError{Feature: featureStubs, Required: IndirectionVersion, Cap: a.cfg.Conductor.Cap()}
+	case r.found.failed != nil:
+		return r.found.failed
+	case r.found.noRules != nil:
+		return &IndirectionError{Feature: featureStubs, Required: IndirectionVersion, Cap: r.agent.cfg.Conductor.Cap()}
 	}
 	return nil
 }

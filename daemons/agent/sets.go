@@ -24,37 +24,37 @@ func isSet(d *cyborg.DriverDevice) bool {
 
 // prepareSets withholds the discovered sets if the conductor does not support them, and otherwise matches them with the
 // stored ones. It must precede everything that finds a stored device by its control path.
-func (a *Agent) prepareSets(ctx context.Context, store *storedState, found *discovery) (areWithheld bool, err error) {
-	if !slices.ContainsFunc(found.devices, isSet) {
+func (r *reportAttempt) prepareSets(ctx context.Context) (areWithheld bool, err error) {
+	if !slices.ContainsFunc(r.found.devices, isSet) {
 		return false, nil
 	}
-	isSupported, err := a.areSetsSupported(ctx, store.period)
+	isSupported, err := r.areSetsSupported(ctx)
 	if err != nil {
 		return false, err
 	}
 	if !isSupported {
-		found.withholdSets()
+		r.found.withholdSets()
 		return true, nil
 	}
-	stored, err := store.Inventory(ctx, a.hostname())
+	stored, err := r.current(ctx)
 	if err != nil {
-		return false, fmt.Errorf("read the inventory of host %s: %w", a.hostname(), err)
+		return false, fmt.Errorf("read the inventory of host %s: %w", r.agent.hostname(), err)
 	}
-	store.fresh = true
-	for i, d := range found.devices {
+	for i, d := range r.found.devices {
 		if isSet(d) && !d.Stub.Value() {
-			found.keepControlPath(i, stored.Devices)
+			r.found.keepControlPath(i, stored.Devices)
 		}
 	}
 	return false, nil
 }
 
-func (a *Agent) areSetsSupported(ctx context.Context, p *period) (bool, error) {
+func (r *reportAttempt) areSetsSupported(ctx context.Context) (bool, error) {
+	a := r.agent
 	conductor, ok := a.cfg.Conductor.(FactConductor)
 	if !ok || !a.cfg.Conductor.SupportsObjectIndirection() {
 		return false, nil
 	}
-	answer, err := p.readFact(ctx, conductor, a.hostname(), hardware.FactSets)
+	answer, err := r.period.readFact(ctx, conductor, a.hostname(), hardware.FactSets)
 	if err != nil && !cyborg.IsHostFactsUnsupported(err) {
 		return false, fmt.Errorf("ask whether the conductor supports sets: %w", err)
 	}

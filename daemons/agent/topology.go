@@ -30,12 +30,13 @@ type FactConductor interface {
 func (r *Remote) HostFacts() cyborg.HostFacts { return r.objects.HostFact }
 
 // takeTopology returns how the PCI functions of all drivers are related. The result is empty if that is unknown.
-func (a *Agent) takeTopology(scan func() busScan, devices []*cyborg.DriverDevice) pci.Topology {
-	uses := listUses(devices)
+func (r *reportAttempt) takeTopology() pci.Topology {
+	a := r.agent
+	uses := listUses(r.found.devices)
 	if len(uses) == 0 {
 		return pci.Topology{}
 	}
-	topology, err := a.readTopology(scan(), uses)
+	topology, err := a.readTopology(r.scan(), uses)
 	hasNoBus := errors.Is(err, fs.ErrNotExist) || errors.Is(err, sysfs.ErrNoDevices)
 	mayBeSimulated := hasNoBus && a.cfg.PCI == nil // a custom driver may simulate its devices
 	if err != nil && !mayBeSimulated {
