@@ -78,6 +78,9 @@ const (
 )
 
 // Reason is the conductor's answer. Every value except [EraseNow] makes the erase wait, without a time limit.
+//
+// The values are a stored format and must never be reworded. Databases and other releases hold them, and the operator's views
+// choose a remedy by their text. A new fact gets its own column or JSON key instead of another sentence to parse.
 type Reason string
 
 // The values of [Reason]. Operators read them, and those that are also an arq.EraseDecision have the same text.
