@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -64,8 +63,8 @@ func explainRefusal(err error) string {
 	case "Deployable":
 		return "the provider has no schedulable device: it was removed, has moved, or is withdrawn for a cleanup or a change"
 	case "AttachHandle":
-		if _, reason, hasReason := strings.Cut(missing.Msg, ": "); hasReason {
-			return "no unit can be bound: " + reason
+		if refusal, ok := errors.AsType[*store.NoHandleError](err); ok && refusal.Reason != "" {
+			return "no unit can be bound: " + refusal.Reason
 		}
 		return "the device has no free unit: it is in use, or awaits a cleanup or a host operation"
 	}

@@ -151,7 +151,7 @@ func (t *tx) findBindableHandles(ctx context.Context, q *arq.Request, p *bindTar
 
 // bindHandle binds a request to a free handle of p. If compatible is not empty, it lists the handles to choose from.
 func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bindTarget, compatible []int64) (refused, err error) {
-	none := &arq.NotFoundError{Resource: "AttachHandle", Msg: fmt.Sprintf("Matching deployable_id %d", p.ID)}
+	none := &NoHandleError{Deployable: p.ID}
 	before := utc(p.UpdatedAt)
 	if q.UpdatedAt.After(before) {
 		before = q.UpdatedAt

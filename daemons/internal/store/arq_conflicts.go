@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -53,8 +52,25 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 	return ids[:min(len(ids), maxCandidates)], nil, nil
 }
 
+// NoHandleError means that no attach handle of a deployable can be bound.
+type NoHandleError struct {
+	Deployable int64
+	Reason     string // empty if there is simply no free handle
+}
+
+func (e *NoHandleError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the *[arq.NotFoundError] that callers receive over RPC. Its text begins like Python Cyborg's.
+func (e *NoHandleError) Unwrap() error {
+	message := fmt.Sprintf("Matching deployable_id %d", e.Deployable)
+	if e.Reason != "" {
+		message += ": " + e.Reason
+	}
+	return &arq.NotFoundError{Resource: "AttachHandle", Msg: message}
+}
+
 func refuseHandles(deployable int64, reason string) error {
-	return &arq.NotFoundError{Resource: "AttachHandle", Msg: strings.TrimSuffix(fmt.Sprintf("Matching deployable_id %d: %s", deployable, reason), ": ")}
+	return &NoHandleError{Deployable: deployable, Reason: reason}
 }
 
 // lockRestoredHosts blocks binds on the hosts of the devices being restored, and returns the hosts that have a stored
