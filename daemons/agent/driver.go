@@ -26,6 +26,9 @@ import (
 // Other fields get defaults: empty lists, false flags and a null DriverName. DeviceState stays unset. A device that
 // lacks a required field is not reported, and its stored rows are left unchanged. The agent logs one error with the
 // driver name and all missing fields; [Agent.Report] returns that error if there is nothing else to report.
+//
+// An error that aborts startup should name each PCI function that it concerns as [pci.Address.String] does, such as
+// 0000:1b:00.0. The agent looks for that form in the text, and adds the moves of a renumbering from or to those addresses.
 type Driver interface {
 	// Name is the driver's name in [agent] enabled_drivers.
 	Name() string

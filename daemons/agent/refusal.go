@@ -72,7 +72,8 @@ func (a *Agent) sendLastCensus(ctx context.Context) error {
 	return r.sendCensus(ctx)
 }
 
-// addMoves adds to a refusal what the last census has shown about the addresses that the refusal names.
+// addMoves adds to a refusal what the last census has shown about the addresses that the refusal names. It searches the
+// text, as the comment of [Driver] promises, because a custom driver can return an error of any type.
 func (a *Agent) addMoves(refusal error) error {
 	isNamed := func(address hardware.Address) bool { return strings.Contains(refusal.Error(), address.String()) }
 	var changes []string
