@@ -1,5 +1,7 @@
 package hardware
 
+import "time"
+
 // FactCleanupCause is the kind of host fact that an agent saves as a [CleanupCause].
 const FactCleanupCause = "cleanup_cause"
 
@@ -10,3 +12,6 @@ type CleanupCause struct {
 	// scheduled that way becomes an ordinary one.
 	IsPrecaution bool `json:"precaution,omitempty"`
 }
+
+// PrecautionTime returns the updated_at of a card's attach handles while its cleanup is a precaution. It is a stored format.
+func PrecautionTime() time.Time { return time.Date(1970, time.July, 1, 0, 0, 0, 0, time.UTC) }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -16,8 +15,6 @@ import (
 
 // isPrecaution is the SQL condition that the attach handle h has that time.
 const isPrecaution = "COALESCE(h.updated_at < '1971-01-01', FALSE)"
-
-func precautionTime() time.Time { return time.Date(1970, time.July, 1, 0, 0, 0, 0, time.UTC) }
 
 // saveCleanupCause starts or ends a precaution. A cleanup that is pending for another reason never becomes one.
 func (s *Store) saveCleanupCause(ctx context.Context, _ string, cause hardware.CleanupCause) error {
@@ -34,14 +31,14 @@ func (s *Store) saveCleanupCause(ctx context.Context, _ string, cause hardware.C
 		if err := t.markDirty(ctx, d, erasepolicy.GapBoot.Describe()); err != nil || d.Type == arq.DeviceTypeNVMe {
 			return err
 		}
-		_, err := t.updateHandlesOfDevice(ctx, d.ID, "updated_at = ?", "TRUE", s.d.time(precautionTime()))
+		_, err := t.updateHandlesOfDevice(ctx, d.ID, "updated_at = ?", "TRUE", s.d.time(hardware.PrecautionTime()))
 		return err
 	})
 }
 
 // endPrecaution makes the pending cleanup of a device an ordinary one. It changes no other device.
 func (t *tx) endPrecaution(ctx context.Context, device int64) error {
-	_, err := t.updateHandlesOfDevice(ctx, device, "updated_at = ?", "updated_at = ?", t.now(), t.s.d.time(precautionTime()))
+	_, err := t.updateHandlesOfDevice(ctx, device, "updated_at = ?", "updated_at = ?", t.now(), t.s.d.time(hardware.PrecautionTime()))
 	return err
 }
 

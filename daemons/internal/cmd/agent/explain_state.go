@@ -10,15 +10,13 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
-
-// precautionYear replaces the time of an attach handle while its card awaits the cleanup after a boot.
-const precautionYear = 1970
 
 // hostState is the conductor's view of a host. The zero value means that the host's state is unknown.
 type hostState struct {
@@ -80,7 +78,7 @@ func (s hostState) apply(h *explain.Host, reported []reconcile.Device, unusable 
 			holder.Instance = s.statuses[holder.Handle].Instance
 			holder.ARQ = s.statuses[holder.Handle].ARQ
 			holder.IsCleanup = holder.ARQ == "" && stored.isInCleanup()
-			if holder.Since.Year() == precautionYear {
+			if holder.Since.Year() == hardware.PrecautionTime().Year() {
 				holder.Since = h.At
 			}
 			f.Holders = append(f.Holders, holder)
