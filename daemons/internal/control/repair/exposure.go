@@ -51,15 +51,12 @@ func (e *evidence) isReplacementSuspected(ctx context.Context) (bool, error) {
 	if rival, err := e.findRival(ctx); rival != nil || err != nil {
 		return rival != nil, err
 	}
-	if e.isRecordQuestioned(e.site.Host) {
-		e.agent.ask() // for findUnrecordedMdev
-	}
 	for _, d := range e.site.Devices {
 		if slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool { return e.mayUseUnrecorded(&d, &p) }) {
 			return true, nil
 		}
 	}
-	mdev, err := e.findUnrecordedMdev(ctx)
+	mdev, err := e.findUnrecordedMdev(ctx, e.needsViewAnyway())
 	return mdev != "", err
 }
 

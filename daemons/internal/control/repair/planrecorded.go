@@ -53,7 +53,6 @@ func (e *evidence) hasLostReplacement(ctx context.Context) (bool, error) {
 	if len(e.named) > 0 { // the operator may name a device that the server has had once before
 		history = e.record.devices
 	}
-	e.agent.ask()                                           // for findUnrecordedMdev
 	isRivalAWitness := rival != nil && !rival.IsHiddenDrive // the operator is the other witness
 	isConfirmed := slices.ContainsFunc(host.Devices, func(d reconcile.Device) bool {
 		wasBound := slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.DeviceUUID == d.UUID })
@@ -202,7 +201,7 @@ func (e *evidence) mayUseUnrecorded(d *reconcile.Device, p *reconcile.Deployable
 // checkDefinedMdevs refuses a record that lacks a mediated device of the server's definition. Unlike a PCI function, such a
 // device is not protected by the agent's reports.
 func (e *evidence) checkDefinedMdevs(ctx context.Context) error {
-	mdev, err := e.findUnrecordedMdev(ctx)
+	mdev, err := e.findUnrecordedMdev(ctx, e.needsViewAnyway())
 	if err != nil || mdev == "" {
 		return err
 	}
@@ -214,10 +213,15 @@ func (e *evidence) checkDefinedMdevs(ctx context.Context) error {
 	return refuse("its libvirt definition has mediated device %s, which its record lacks; %s", mdev, advice)
 }
 
+// needsViewAnyway reports whether the agent's view counts for any record: the record is in question, or the answer is at hand.
+func (e *evidence) needsViewAnyway() bool {
+	return e.isRecordQuestioned(e.site.Host) || e.agent.wasAsked
+}
+
 // findUnrecordedMdev returns a mediated device in the server's definition that the database does not explain, or "".
-func (e *evidence) findUnrecordedMdev(ctx context.Context) (mdev string, err error) {
-	// A record without mediated devices is no reason to ask the agent, but an answer that is at hand counts.
-	if !slices.ContainsFunc(e.record.devices, e.mayBeMediated) && !e.agent.wasAsked {
+// Unless needsView is set, it consults the agent only for a record that may have mediated devices.
+func (e *evidence) findUnrecordedMdev(ctx context.Context, needsView bool) (mdev string, err error) {
+	if !slices.ContainsFunc(e.record.devices, e.mayBeMediated) && !needsView {
 		return "", nil
 	}
 	defined := e.agent.listDefined(e.server.ID)
