@@ -62,3 +62,16 @@
 // The package does not read configuration files, open a database or contact Placement. It reads and updates stored
 // objects through the conductor.
 package agent
+
+// A file's name begins with its subject:
+//
+//   - agent, config, errors: construction, startup and the periodic loop.
+//   - conductor: the RPC client and the stored inventory.
+//   - driver: the interfaces of drivers, and the operations that call them.
+//   - report: one report, and the check-in that replaces it. report.go lists the steps.
+//   - host: the host's name, machine, bus and protections.
+//   - census: the identities of the PCI functions.
+//   - discover: collecting and validating the drivers' devices.
+//   - inspect: faults, libvirt definitions and topology.
+//   - cleanup: cleaning cards between guests, and the records of their owners.
+//   - mdev: mediated devices.
