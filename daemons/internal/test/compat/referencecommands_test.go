@@ -18,6 +18,8 @@ type commandHelp struct {
 
 type flagHelp struct{ term, text string }
 
+func (f flagHelp) name() string { return strings.TrimSuffix(strings.Fields(f.term)[0], ",") }
+
 var (
 	helpSections = regexp.MustCompile(`(?s)^usage: (.*?)\n\n(.*?)\n(.*?)(?:\nCommands:\n.*?)?\nExample:\n  (.*?)\n\nOptions:\n(.*)$`)
 	helpFlag     = regexp.MustCompile(`(?m)^  (-.*?)(?: {2,}|\n +| ([a-z]))(.*)$`)
@@ -67,13 +69,14 @@ const flagConventions = "Flags can come before or after the command, and can be 
 // minSharingCommands is the number of commands from which the page explains a flag only once.
 const minSharingCommands = 5
 
-// listSharedFlags returns the flags that many commands accept with the same meaning, sorted by name.
+// listSharedFlags returns the general flags that many commands accept with the same meaning, sorted by name.
 func listSharedFlags(commands []commandHelp) (shared []flagHelp) {
+	general := []string{"--dry-run", "--force", "--json", "--output", "--reason"}
 	uses := map[flagHelp]int{}
 	for _, c := range commands {
 		for _, f := range c.flags {
 			uses[f]++
-			if uses[f] == minSharingCommands {
+			if uses[f] == minSharingCommands && slices.Contains(general, f.name()) {
 				shared = append(shared, f)
 			}
 		}
@@ -90,7 +93,7 @@ func splitFlags(t *testing.T, c commandHelp, shared []flagHelp) (own []flagHelp,
 	t.Helper()
 	accepts := map[string]bool{}
 	for _, f := range c.flags {
-		name := strings.TrimSuffix(strings.Fields(f.term)[0], ",")
+		name := f.name()
 		accepts[name] = true
 		if !slices.Contains(shared, f) {
 			own = append(own, f)
