@@ -2,6 +2,8 @@
 // a tenant or an operator, and checks what they get: the devices of a guest, the free units in Placement, and the output
 // of cyborg-manage.
 //
+// Most tests use a scene.Bay, which is a simulated cloud with the single compute host cn1.
+//
 // Read the files in this order:
 //
 //   - report_test.go: an agent reports its devices, and Placement offers them.

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
-// The cards of [describeGPUs].
+// The cards of [describeGPUs]. Helpers such as [scene.Bay.WantFree] name a card by its PCI bus: "1b" or "2b".
 const (
 	firstGPU  = "0000:1b:00.0"
 	secondGPU = "0000:2b:00.0"
