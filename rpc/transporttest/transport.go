@@ -90,16 +90,29 @@ func testExpiry(t *testing.T, p Pair) {
 	source := rpc.Source{Topic: topic, Server: "a"}
 	startProbe(t, p.Server, source, &probe{}).stop(t) // the queues outlive the listener
 	to := rpc.Address{Topic: topic, Server: "a"}
-	if err := send(t, p.Client, to, "request", 50*time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
+	ttl := sendShortLived(t, p.Client, to)
 	mustSend(t, p.Client, to, "cast")
-	pause(quietPeriod)
+	pause(ttl + quietPeriod)
 	again := startProbe(t, p.Server, source, &probe{})
 	if got := receive(t, again.bodies, "the cast"); got != "cast" {
 		t.Errorf("got %q", got)
 	}
 	expectNoDelivery(t, again.bodies)
+}
+
+// sendShortLived sends a request with a short TTL, and returns the TTL. The TTL also limits the sending, so it is doubled
+// until it suffices on a busy machine.
+func sendShortLived(t *testing.T, tr rpc.Transport, to rpc.Address) time.Duration {
+	t.Helper()
+	for ttl := 50 * time.Millisecond; ; ttl *= 2 {
+		err := send(t, tr, to, "request", ttl)
+		if err == nil {
+			return ttl
+		}
+		if !errors.Is(err, context.DeadlineExceeded) || ttl > waitTimeout {
+			t.Fatalf("send a request with a TTL of %v: %v", ttl, err)
+		}
+	}
 }
 
 func testUndeliverable(t *testing.T, p Pair) {
