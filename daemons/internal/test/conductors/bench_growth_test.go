@@ -20,7 +20,10 @@ const growthMemoryLimit = 16 << 30
 const growthSetup = `The fleets and their rounds are those of [Quiet hosts of a full cloud](#quiet-hosts-of-a-full-cloud), and every host has a running agent.
 Each fleet has a MariaDB server of its own, and first runs ten rounds with InnoDB's default buffer pool. The pool is then enlarged, all
 tables are read into it, and ten more rounds follow one that is not measured. The conductor keeps running, so its second peak of memory
-includes the first. Each ratio in the summary divides the totals of ten rounds; its range is that of the single rounds.`
+includes the first. Each ratio in the summary divides the totals of ten rounds; its range is that of the single rounds.
+
+The four measurements do not alternate, so a change in the machine's speed affects their ratios. The broker carries the same calls per
+period in all four, so [its CPU time](#where-the-time-goes) indicates such a change.`
 
 // TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows if every host has a running agent. The
 // clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
