@@ -22,7 +22,8 @@ type Transport interface {
 	// The done callback receives nil once the broker has routed the message to at least one queue. A fanout message
 	// succeeds even if there is no queue. On failure, done receives an [*UndeliverableError], [ErrNacked],
 	// [ErrUnconfirmed], [ErrClosed] or the broker's reason for refusing the exchange. If ctx ends before the message is
-	// sent, done receives the context's cause. Messages to the same queue arrive in order unless a failure occurs.
+	// sent, done receives the context's cause. If the message's TTL ends before it is sent, done may receive
+	// [context.DeadlineExceeded]. Messages to the same queue arrive in order unless a failure occurs.
 	Send(ctx context.Context, m Message, done func(error))
 	// Listen declares the queues of s and passes their messages to r, one at a time. It reconnects if the connection is
 	// lost. When ctx is done, it deletes the queues that only this listener uses and returns nil. It returns an error
