@@ -113,6 +113,7 @@ type fleetCost struct {
 	hosts          int // including the copies
 	periods, calls float64
 	trees          float64 // readings of a host's providers; 0 for the real Placement
+	failedListings int
 	rounds         []float64
 	seconds        float64 // the sum of the rounds
 	window         float64 // the time that the CPU times cover
@@ -129,6 +130,12 @@ func printFleets(fleets ...fleetCost) {
 			benchreport.Format(f.calls/f.periods, ""), benchreport.Format(f.trees/f.periods, ""),
 			benchreport.Format(f.cpu/f.periods, "s"), benchreport.Format(f.mebibytes, "MiB")))
 	}
+	for _, f := range fleets {
+		if f.failedListings > 0 {
+			fmt.Printf("\nWith %s hosts, %d of the shared listings failed. Each failure makes all check-ins read Placement for a minute or more.\n",
+				benchreport.Count(f.hosts), f.failedListings)
+		}
+	}
 }
 
 // measureCycle runs a cycle of periods. If that takes less than minWindow, the CPU times include a pause for the rest.
@@ -137,6 +144,7 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	cost := fleetCost{hosts: f.storedHosts, periods: float64(len(f.hosts) * periodsPerCycle)}
 	callsBefore := f.countCalls()
 	treesBefore := f.trees.Load()
+	failedListingsBefore := f.countFailedListings()
 	cpuBefore := cpuSeconds(t, f.servicePIDs...)
 	placementBefore := cpuSeconds(t, f.placementPIDs...)
 	start := time.Now()
@@ -151,6 +159,7 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	cost.placementCPU = cpuSeconds(t, f.placementPIDs...) - placementBefore
 	cost.calls = f.countCalls() - callsBefore
 	cost.trees = float64(f.trees.Load() - treesBefore)
+	cost.failedListings = f.countFailedListings() - failedListingsBefore
 	cost.mebibytes = peakMebibytes(t, f.conductorPID)
 	if cost.calls > cost.periods*maxCallsPerPeriod {
 		t.Fatalf("the hosts are not quiet: %.0f calls in %.0f periods", cost.calls, cost.periods)

@@ -45,6 +45,8 @@ type benchFleet struct {
 	// trees counts the readings of a host's providers. It stays 0 with the real Placement.
 	trees atomic.Int64
 
+	conductorLog testutil.Buffer
+
 	conductorPID, databasePID, brokerPID int
 	servicePIDs                          []int // conductor, database and broker
 	placementPIDs                        []int // empty for the in-memory Placement
@@ -75,7 +77,7 @@ func (f *benchFleet) start(database benchDatabase, providers reconcile.Placement
 
 	config = fmt.Sprintf("connection = %s\n[DEFAULT]\nhost = controller\n[nova]\nauth_type = none\nendpoint_override = %s/v2.1\n%s",
 		database.url, serveHTTP(t, f.nova), config)
-	f.conductorPID, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, config))
+	f.conductorPID, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, config), &f.conductorLog)
 	f.servicePIDs = append(findServers(t, f.db), f.conductorPID)
 	f.databasePID = f.servicePIDs[0]
 	f.brokerPID = f.servicePIDs[1]

@@ -23,7 +23,7 @@ tables are read into it, and ten more rounds follow one that is not measured. Th
 includes the first. Each ratio in the summary divides the totals of ten rounds; its range is that of the single rounds.
 
 The four measurements do not alternate, so a change in the machine's speed affects their ratios. The broker carries the same calls per
-period in all four, so [its CPU time](#where-the-time-goes) indicates such a change.`
+period in all four, so [its CPU time](#where-the-time-goes) can indicate such a change.`
 
 // TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows if every host has a running agent. The
 // clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.

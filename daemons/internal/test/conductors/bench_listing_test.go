@@ -5,6 +5,7 @@ package conductors_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
@@ -25,6 +26,11 @@ func countTrees(placement http.Handler, trees *atomic.Int64) http.Handler {
 		}
 		placement.ServeHTTP(w, r)
 	})
+}
+
+// countFailedListings returns the number of shared listings that the conductor could not read.
+func (f *benchFleet) countFailedListings() int {
+	return strings.Count(f.conductorLog.String(), "cannot list the providers with capacity")
 }
 
 // listingCost is the cost of one listing of the providers with capacity.

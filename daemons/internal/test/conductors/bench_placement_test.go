@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/internal/benchreport"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -26,7 +27,7 @@ func TestPlacementBench(t *testing.T) {
 	if benchreport.IsShort() {
 		devices, rounds = reshapeBatch, 1
 	}
-	startConductorProgram(t, s.File(benchConfig))
+	startConductorProgram(t, s.File(benchConfig), &testutil.Buffer{})
 	s.reportFirst(t, "warm-up", 16) // also creates the custom class and trait
 	type client struct {
 		name         string

@@ -26,9 +26,8 @@ func requireBench(t *testing.T) {
 }
 
 // startConductorProgram runs the cyborg-conductor that make bench built, so that its memory excludes the test's.
-func startConductorProgram(t *testing.T, config string) (pid int, stop func()) {
+func startConductorProgram(t *testing.T, config string, log *testutil.Buffer) (pid int, stop func()) {
 	t.Helper()
-	log := &testutil.Buffer{}
 	cmd := exec.Command(filepath.Join(os.Getenv("BIN"), "cyborg-conductor"), "--config-file", config)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {

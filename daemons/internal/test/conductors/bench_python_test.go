@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/internal/benchreport"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -71,7 +72,10 @@ func TestConductorsBench(t *testing.T) {
 	s := newBenchStack(t)
 	writeHostTree(t, s.File("sys"), otherFunctions)
 	servers := append(findServers(t, s.tables["cyborg"]), s.PlacementPID())
-	ours := newContender("go", func(config string) (int, func()) { return startConductorProgram(t, s.File(config)) }, s.startGoAgent)
+	startGoConductor := func(config string) (int, func()) {
+		return startConductorProgram(t, s.File(config), &testutil.Buffer{})
+	}
+	ours := newContender("go", startGoConductor, s.startGoAgent)
 	python := newContender("python", func(config string) (int, func()) { return s.PythonConductorProcess(config) }, s.startPythonAgent)
 	sizes, rounds := []int{8, 32, 64}, 3
 	if benchreport.IsShort() {
