@@ -62,6 +62,7 @@ func TestAgentsBench(t *testing.T) {
 	printFleets(small)
 	printPlacementShare(withPlacement, listing)
 	printCores(large, withPlacement, listing)
+	printFailedListings(small, large, withPlacement)
 }
 
 func printPlacementShare(f fleetCost, listing listingCost) {
@@ -113,7 +114,7 @@ type fleetCost struct {
 	hosts          int // including the copies
 	periods, calls float64
 	trees          float64 // readings of a host's providers; 0 for the real Placement
-	failedListings int
+	failedListings int     // since the conductor's start, because the pause after an earlier failure can reach into the cycle
 	rounds         []float64
 	seconds        float64 // the sum of the rounds
 	window         float64 // the time that the CPU times cover
@@ -130,9 +131,12 @@ func printFleets(fleets ...fleetCost) {
 			benchreport.Format(f.calls/f.periods, ""), benchreport.Format(f.trees/f.periods, ""),
 			benchreport.Format(f.cpu/f.periods, "s"), benchreport.Format(f.mebibytes, "MiB")))
 	}
+}
+
+func printFailedListings(fleets ...fleetCost) {
 	for _, f := range fleets {
 		if f.failedListings > 0 {
-			fmt.Printf("\nWith %s hosts, %d of the shared listings failed. Each failure makes all check-ins read Placement for a minute or more.\n",
+			fmt.Printf("\nWith %s hosts, %d of the shared listings failed before or during the rounds, so check-ins may have read Placement more often.\n",
 				benchreport.Count(f.hosts), f.failedListings)
 		}
 	}
@@ -144,7 +148,6 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	cost := fleetCost{hosts: f.storedHosts, periods: float64(len(f.hosts) * periodsPerCycle)}
 	callsBefore := f.countCalls()
 	treesBefore := f.trees.Load()
-	failedListingsBefore := f.countFailedListings()
 	cpuBefore := cpuSeconds(t, f.servicePIDs...)
 	placementBefore := cpuSeconds(t, f.placementPIDs...)
 	start := time.Now()
@@ -159,7 +162,7 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 	cost.placementCPU = cpuSeconds(t, f.placementPIDs...) - placementBefore
 	cost.calls = f.countCalls() - callsBefore
 	cost.trees = float64(f.trees.Load() - treesBefore)
-	cost.failedListings = f.countFailedListings() - failedListingsBefore
+	cost.failedListings = f.countFailedListings()
 	cost.mebibytes = peakMebibytes(t, f.conductorPID)
 	if cost.calls > cost.periods*maxCallsPerPeriod {
 		t.Fatalf("the hosts are not quiet: %.0f calls in %.0f periods", cost.calls, cost.periods)

@@ -75,6 +75,7 @@ func printGrowth(heading string, small, large growthCost) {
 	const maxRatio = 11
 	fmt.Printf("\n### %s\n", heading)
 	printFleets(small.fleetCost, large.fleetCost)
+	printFailedListings(small.fleetCost, large.fleetCost)
 	ratio := benchreport.Ratio(large.rounds, small.rounds)
 	ratio.Value = large.seconds / small.seconds
 	name := fmt.Sprintf("ten periods, %s ÷ %s hosts, buffer pool of %s: time", benchreport.Count(large.hosts), benchreport.Count(small.hosts), large.formatPool())
