@@ -26,6 +26,7 @@ func requireBench(t *testing.T) {
 }
 
 // startConductorProgram runs the cyborg-conductor that make bench built, so that its memory excludes the test's.
+// The conductor's output goes to log, which must be empty, because its content tells when the conductor is ready.
 func startConductorProgram(t *testing.T, config string, log *testutil.Buffer) (pid int, stop func()) {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(os.Getenv("BIN"), "cyborg-conductor"), "--config-file", config)
