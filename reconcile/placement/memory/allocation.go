@@ -261,3 +261,16 @@ func (p *Placement) usages(id string) map[string]int {
 
 	return used
 }
+
+// hasCapacity reports whether a provider can supply the wanted amount of each class.
+func hasCapacity(inventories map[string]ResourceInventory, used, want map[string]int) bool {
+	for class, amount := range want {
+		inventory, ok := inventories[class]
+		free := inventory.Total - inventory.Reserved - used[class]
+		if !ok || amount > free || amount > inventory.MaxUnit {
+			return false
+		}
+	}
+
+	return true
+}

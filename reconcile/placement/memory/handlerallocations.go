@@ -167,11 +167,8 @@ func (h *Handler) summarizeCapacity(id string, want map[string]int) (summary map
 		return nil, false
 	}
 
-	for class, n := range want {
-		v, ok := inventories[class]
-		if !ok || used[class]+n > v.Total-v.Reserved || n > v.MaxUnit {
-			return nil, false
-		}
+	if !hasCapacity(inventories, used, want) {
+		return nil, false
 	}
 
 	summary = map[string]any{}

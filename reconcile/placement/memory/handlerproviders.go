@@ -67,12 +67,7 @@ func (h *Handler) listProviders(c call) (response, error) {
 	}
 
 	list := []any{}
-	for _, p := range h.Placement.Providers(q.Get("name"), q.Get("uuid"), q.Get("in_tree")) {
-		if want != nil {
-			if _, ok := h.summarizeCapacity(p.UUID, want); !ok {
-				continue
-			}
-		}
+	for _, p := range h.Placement.listProviders(q.Get("name"), q.Get("uuid"), q.Get("in_tree"), want) {
 		list = append(list, providerBody(p, c.minor))
 	}
 

@@ -166,6 +166,11 @@ func (p *Placement) Provider(id string) (ResourceProvider, error) {
 // Providers implements GET /resource_providers. It returns providers in creation order, filtered by name, UUID and
 // tree. An empty filter matches every provider.
 func (p *Placement) Providers(name, id, inTree string) []ResourceProvider {
+	return p.listProviders(name, id, inTree, nil)
+}
+
+// listProviders is like [Placement.Providers], but omits the providers that lack capacity for the wanted amounts.
+func (p *Placement) listProviders(name, id, inTree string, want map[string]int) []ResourceProvider {
 	p.before("Providers")
 
 	p.mu.Lock()
@@ -183,6 +188,12 @@ func (p *Placement) Providers(name, id, inTree string) []ResourceProvider {
 	found := slices.DeleteFunc(p.lookUpProviders(name, id, root), func(q *provider) bool {
 		return (id != "" && q.UUID != id) || (root != "" && q.Root != root)
 	})
+
+	if len(want) > 0 {
+		found = slices.DeleteFunc(found, func(q *provider) bool {
+			return !hasCapacity(q.inventories, p.usages(q.UUID), want)
+		})
+	}
 
 	slices.SortFunc(found, func(a, b *provider) int { return a.order - b.order })
 
