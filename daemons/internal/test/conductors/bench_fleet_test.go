@@ -86,9 +86,34 @@ func (f *benchFleet) start(database benchDatabase, providers reconcile.Placement
 	for i, host := range f.hosts {
 		f.groupOf(i).add(host)
 	}
-	for range warmUpPeriods {
-		runRound(t, f.groups)
+
+	f.warmUp()
+}
+
+// warmUp runs at least warmUpPeriods rounds, and ends with a quiet one. On a slow machine, a large fleet's first rounds
+// take so long that hosts become stale, and those hosts need further reports.
+func (f *benchFleet) warmUp() {
+	const maxRounds = warmUpPeriods + periodsPerCycle
+	maxCalls := float64(len(f.hosts) * maxCallsPerPeriod)
+
+	for round := 1; round <= maxRounds; round++ {
+		if round > warmUpPeriods {
+			for _, group := range f.groups {
+				group.extraWarmUpRounds++
+			}
+		}
+
+		callsBefore := f.countCalls()
+		seconds := runRound(f.t, f.groups)
+		calls := f.countCalls() - callsBefore
+		f.t.Logf("warm-up round %d: %.0f calls in %.0f s", round, calls, seconds)
+
+		if round >= warmUpPeriods && calls <= maxCalls {
+			return
+		}
 	}
+
+	f.t.Fatalf("the hosts are not quiet after %d rounds; want a round with at most %.0f calls", maxRounds, maxCalls)
 }
 
 func (f *benchFleet) groupOf(hostIndex int) *steppedAgents { return f.groups[hostIndex%len(f.groups)] }

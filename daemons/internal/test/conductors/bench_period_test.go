@@ -76,6 +76,8 @@ type steppedAgents struct {
 	// rounds counts the calls of runPeriods, and warmUpCalls the RPC calls before the first measured one.
 	rounds      int
 	warmUpCalls int64
+	// extraWarmUpRounds extends the warm-up beyond warmUpPeriods.
+	extraWarmUpRounds int
 
 	ctx     context.Context
 	running sync.WaitGroup
@@ -170,12 +172,13 @@ func (a *steppedAgents) runPeriods() error {
 	}
 
 	a.rounds++
-	if a.rounds == warmUpPeriods {
+	measuredRounds := a.rounds - warmUpPeriods - a.extraWarmUpRounds
+	if measuredRounds == 0 {
 		a.warmUpCalls = a.calls.Load()
 	}
 
 	calls, most := a.countCycleCalls(), int64(len(a.periods)*periodsPerCycle*maxCallsPerPeriod)
-	if a.rounds == warmUpPeriods+periodsPerCycle && calls > most {
+	if measuredRounds == periodsPerCycle && calls > most {
 		return fmt.Errorf("the hosts are not quiet: %d calls in a cycle, want at most %d", calls, most)
 	}
 
