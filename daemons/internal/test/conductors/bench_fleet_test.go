@@ -93,6 +93,7 @@ func (f *benchFleet) start(database benchDatabase, providers reconcile.Placement
 // warmUp runs at least warmUpPeriods rounds, and ends with a quiet one. On a slow machine, a large fleet's first rounds
 // take so long that hosts become stale, and those hosts need further reports.
 func (f *benchFleet) warmUp() {
+	// Complete periods are spread unevenly, but at least one round of a cycle is at or below the mean.
 	const maxRounds = warmUpPeriods + periodsPerCycle
 	maxCalls := float64(len(f.hosts) * maxCallsPerPeriod)
 
