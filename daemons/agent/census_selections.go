@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -122,6 +122,6 @@ func digestSettings(d pci.Decision, setKind string) string {
 
 	class := cmp.Or(d.ResourceClass, pci.ResourceClass)
 	traits := slices.Sorted(slices.Values(d.Traits))
-	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %t %q %q", class, traits, d.PhysicalNetwork, d.Managed, setKind, command))
+	digest := sha256.Sum256(digesttext.Format("%q %q %q %t %q %q", class, traits, d.PhysicalNetwork, d.Managed, setKind, command))
 	return hex.EncodeToString(digest[:8])
 }

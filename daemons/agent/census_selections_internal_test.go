@@ -33,3 +33,14 @@ func TestDigestsOfSettingsAreStable(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
+	t.Parallel()
+
+	const want = "27c8f3f2d2c9d093"
+
+	decision := pci.Decision{PhysicalNetwork: "é\U0001fae9", Managed: true}
+	if got := digestSettings(decision, ""); got != want {
+		t.Errorf("the digest is %s, want %s", got, want)
+	}
+}

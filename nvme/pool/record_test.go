@@ -69,6 +69,37 @@ func TestRemovingALineBreaksTheChain(t *testing.T) {
 	}
 }
 
+func TestSealedLineDoesNotDependOnTheGoRelease(t *testing.T) {
+	t.Parallel()
+
+	const want = "cb573b163ca86e7491a4c5b153fdc2091f090ae8e3e73e4e0a6856f87faa1558"
+
+	r := pool.Record{Record: nvme.Record{Version: 1, Reason: "<&>\"\\\b\x00\x7f é \u2028 \ufffd \U0001fae9"}}
+	line, err := r.Seal(mixedChain(t)[3])
+	must(t, err)
+
+	if got := pool.HashLine(line); got != want {
+		t.Errorf("the hash of %s is %s, want %s", line, got, want)
+	}
+}
+
+func TestChainContinuesAfterEitherSpellingOfAnInvalidByte(t *testing.T) {
+	t.Parallel()
+
+	for release, spelling := range map[string]string{"Go 1.26": `\ufffd`, "Go 1.27": "\ufffd"} {
+		fields := `"record_version":1,"reason":"` + spelling + `"}`
+		hash := pool.HashLine([]byte("{" + fields))
+		first := []byte(`{"line_sha256":"` + hash + `",` + fields)
+
+		second, err := pool.Record{Record: nvme.Record{Version: 1, Reason: "\xff"}}.Seal(first)
+		must(t, err)
+
+		if err := pool.VerifyChain([][]byte{first, second}); err != nil {
+			t.Errorf("the chain after a line of %s is invalid: %v", release, err)
+		}
+	}
+}
+
 func FuzzRecord(f *testing.F) {
 	for _, line := range mixedChain(f) {
 		f.Add(line)

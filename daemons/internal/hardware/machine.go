@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
 	"github.com/go-cyborg/cyborg/internal/cardserial"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -66,7 +67,7 @@ func (m Machine) ID() string { return cmp.Or(m.BootID, m.UUID, m.Serial) }
 
 // Digest summarizes all fields.
 func (m Machine) Digest() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", m.UUID, m.Serial, m.BootID, m.NodeName))
+	sum := sha256.Sum256(digesttext.Format("%q %q %q %q", m.UUID, m.Serial, m.BootID, m.NodeName))
 	return hex.EncodeToString(sum[:])
 }
 

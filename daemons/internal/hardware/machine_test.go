@@ -114,3 +114,14 @@ func TestOnlyAnotherNumberOfTheSameModelContradictsAHost(t *testing.T) {
 		}
 	}
 }
+
+func TestMachineDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
+	t.Parallel()
+
+	const want = "da51e054e814d7a3337332d94e88590d56c375aba463d14c607cafc5184b1a04"
+
+	machine := Machine{Board: Board{UUID: "u", Serial: "é\U0001fae9"}, BootID: "b", NodeName: "n"}
+	if got := machine.Digest(); got != want {
+		t.Errorf("the digest is %s, want %s", got, want)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -46,7 +47,7 @@ func DigestTree(rows string, tree reconcile.Tree) string {
 		if p.UUID == tree.Root { // every instance of the host changes this generation, which no report reads
 			p.Generation = 0
 		}
-		fmt.Fprintf(hash, "%q %q %q %d\n", p.UUID, p.Name, p.Parent, p.Generation)
+		hash.Write(digesttext.Format("%q %q %q %d\n", p.UUID, p.Name, p.Parent, p.Generation))
 	}
 
 	return hex.EncodeToString(hash.Sum(nil))

@@ -23,3 +23,12 @@ func TestTreeDigestIsThatOfEarlierReleases(t *testing.T) {
 		t.Errorf("the digest is %s, want %s", got, want)
 	}
 }
+
+func TestTreeDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
+	const want = "069a9f96e1f43db55260af33317272f56a2cbb403de8559339b3fdb6550e151e"
+
+	tree := reconcile.Tree{Root: "r", Providers: []reconcile.Provider{{UUID: "r", Name: "é\U0001fae9"}}}
+	if got := capacity.DigestTree("rows", tree); got != want {
+		t.Errorf("the digest is %s, want %s", got, want)
+	}
+}
