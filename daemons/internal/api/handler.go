@@ -70,6 +70,8 @@ type Config struct {
 
 // Answer summarizes a response.
 type Answer struct {
+	// Request is the method and the URL. It is truncated, because lines that wait for the log are outside the budget.
+	Request string
 	// Resource is the requested collection, or "" if the path names none.
 	Resource string
 	Status   int
@@ -156,6 +158,7 @@ func (h *Handler) reportAnswer(ctx context.Context, r *http.Request, a Answer) {
 		a.Resource = path[0]
 	}
 
+	a.Request = shorten(r.Method + " " + r.URL.RequestURI())
 	h.Answered(ctx, r, a)
 }
 

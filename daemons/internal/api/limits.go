@@ -18,7 +18,7 @@ import (
 const (
 	maxBody    = 1 << 20 // bytes of a request's body
 	maxNesting = 100     // nesting depth of JSON; valid requests need at most 4
-	maxText    = 4 << 10 // bytes of an error message, which may echo the input
+	maxText    = 4 << 10 // bytes of an error message or a logged text, which may echo the input
 )
 
 // readBody reads the request body and charges the budget for decoding it. It reads nothing if Content-Length exceeds the

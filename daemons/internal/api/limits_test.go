@@ -132,3 +132,20 @@ func TestClientInputIsEscapedInLog(t *testing.T) {
 		t.Errorf("the response repeats the Accept header unescaped: %s", got)
 	}
 }
+
+func TestOnlyLongRequestsAreTruncatedForTheAccessLog(t *testing.T) {
+	t.Parallel()
+
+	var logged string
+	w := newWorld(t, Config{
+		Answered: func(_ context.Context, _ *http.Request, a Answer) { logged = a.Request },
+	}, policy.Config{})
+
+	longest := "/healthcheck?" + strings.Repeat("q", maxText-len("GET /healthcheck?"))
+	for path, want := range map[string]string{longest: "GET " + longest, longest + "q": "GET " + longest + "…"} {
+		w.must(t, 200, "GET", path, "")
+		if logged != want {
+			t.Errorf("a URL of %d bytes is logged as %q, want %q", len(path), logged, want)
+		}
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// Listener charges connections to a budget. Its server must use [ConnContext] and [ConnState].
+// Listener charges connections to a budget. Its server needs [ConfigureServer].
 type Listener struct {
 	net.Listener
 	Budget *Budget
@@ -64,15 +64,38 @@ func (l *Listener) addConn(c *conn) (excess *conn) {
 	return excess
 }
 
+// ConfigureServer prepares a server for a [Listener]. The server's handler must be set, and must not use a request
+// after it has returned.
+func ConfigureServer(server *http.Server) {
+	server.ConnContext = withConn
+	server.ConnState = trackState
+	server.Handler = withHeaderRelease(server.Handler)
+
+	// Otherwise "OPTIONS *" would bypass the handler and keep its headers.
+	server.DisableGeneralOptionsHandler = true
+}
+
+// withHeaderRelease drops the headers of each request that next has answered. If the body is incomplete, net/http keeps
+// the request for another half second, even if its connection was evicted and is no longer charged.
+func withHeaderRelease(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r)
+
+		r.Header = nil
+		r.Trailer = nil
+		r.Host = ""
+	})
+}
+
 type connKey struct{}
 
-// ConnContext is the [http.Server.ConnContext] hook for a [Listener].
-func ConnContext(ctx context.Context, c net.Conn) context.Context {
+// withConn stores a connection in its context, where [Protect] finds it.
+func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, unwrapTLS(c))
 }
 
-// ConnState is the [http.Server.ConnState] hook for a [Listener].
-func ConnState(c net.Conn, state http.ConnState) {
+// trackState moves a connection to the queue for its new state.
+func trackState(c net.Conn, state http.ConnState) {
 	tracked, ok := unwrapTLS(c).(*conn)
 	switch {
 	case !ok:

@@ -5,11 +5,16 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 )
+
+// closeDelay is how long net/http sleeps before it closes a connection whose request body is incomplete.
+const closeDelay = 500 * time.Millisecond
 
 // pipeListener is an in-memory listener, which lets synctest wait until the server has read everything.
 type pipeListener chan net.Conn
@@ -37,8 +42,6 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 	pipes := make(pipeListener)
 
 	server := &http.Server{
-		ConnContext: ConnContext,
-		ConnState:   ConnState,
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/public" {
 				defer Protect(r.Context())()
@@ -49,6 +52,8 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 		}),
 	}
 
+	ConfigureServer(server)
+
 	go server.Serve(&Listener{Listener: pipes, Budget: b, MaxConnections: maxConnections})
 	t.Cleanup(func() {
 		server.Close()
@@ -56,6 +61,8 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 		if b.Used() != 0 {
 			t.Errorf("%d bytes remain charged", b.Used())
 		}
+
+		time.Sleep(closeDelay)
 	})
 
 	return pipes
@@ -152,6 +159,68 @@ func TestClosedConnectionFreesItsSlot(t *testing.T) {
 			t.Error("the next connection is not served")
 		}
 	})
+}
+
+func TestEvictedUploadFreesItsSlotAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(1 << 20)
+		pipes := startServer(t, b, 5) // the budget holds only four of the uploads
+
+		for range 10 {
+			pipes.send(unfinishedGet + "Cookie: " + strings.Repeat("c", 10000) + "\r\nContent-Length: 2\r\n\r\n")
+		}
+
+		if !isServed(pipes.send(unfinishedGet)) {
+			t.Error("the next connection is not served")
+		}
+		if n := b.Refusals(ConnectionLimit); n != 0 {
+			t.Errorf("%d connections were refused at the limit, want 0", n)
+		}
+	})
+}
+
+func TestAbandonedUploadFreesItsSlotWithinTheCloseDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := startServer(t, NewBudget(DefaultSize), 1)
+		pipes.send(unfinishedGet + "Content-Length: 2\r\n\r\n").Close()
+
+		time.Sleep(closeDelay)
+		synctest.Wait()
+
+		if !isServed(pipes.send(unfinishedGet)) {
+			t.Error("the next connection is not served")
+		}
+	})
+}
+
+func TestHeadersAreFreedBeforeTheCloseDelay(t *testing.T) {
+	for _, request := range []string{"POST /", "OPTIONS *"} {
+		synctest.Test(t, func(t *testing.T) {
+			var cookies []weak.Pointer[string]
+			server := &http.Server{
+				Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+					cookies = append(cookies, weak.Make(&r.Header["Cookie"][0]))
+				}),
+			}
+			ConfigureServer(server)
+
+			pipes := make(pipeListener)
+			go server.Serve(&Listener{Listener: pipes, Budget: NewBudget(DefaultSize)})
+			defer time.Sleep(closeDelay)
+			defer server.Close()
+
+			pipes.send(request + " HTTP/1.1\r\nHost: a\r\nCookie: c\r\nContent-Length: 1000000\r\n\r\n").Close()
+			synctest.Wait()
+			runtime.GC()
+
+			if len(cookies) != 1 {
+				t.Fatalf("%s: the handler ran %d times, want 1", request, len(cookies))
+			}
+			if cookies[0].Value() != nil {
+				t.Errorf("%s: the headers are still in memory", request)
+			}
+		})
+	}
 }
 
 func TestLargeStalledRequestsDoNotDisplaceHealthCheck(t *testing.T) {

@@ -102,15 +102,17 @@ func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 // newServerPart returns the part that serves the API. At shutdown it waits for requests in progress.
 func newServerPart(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
 	log.Info("serving the REST API", "address", l.Addr().String(), "tls", cfg.Bool("api", "enable_ssl_api"))
-	return service.Server("api", l, &http.Server{
+
+	server := &http.Server{
 		Handler:           withResponseTimeout(handler),
 		MaxHeaderBytes:    maxHeader,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       requestTimeout,
 		IdleTimeout:       idleTimeout,
-		ConnContext:       admission.ConnContext,
-		ConnState:         admission.ConnState,
-	}, log)
+	}
+	admission.ConfigureServer(server)
+
+	return service.Server("api", l, server, log)
 }
 
 // withResponseTimeout limits the time a client may take to read the response. Only time spent in writes counts,

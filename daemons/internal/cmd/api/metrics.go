@@ -92,7 +92,7 @@ func (m *metrics) newAccessLogger(log *slog.Logger) func(context.Context, *http.
 		resource := cmp.Or(a.Resource, "other")
 		m.requests.WithLabelValues(method, resource, strconv.Itoa(a.Status)).Inc()
 		m.seconds.WithLabelValues(method, resource).Observe(a.Took.Seconds())
-		log.InfoContext(ctx, r.Method+" "+r.URL.RequestURI(), "status", a.Status, "len", a.Bytes, "seconds", a.Took.Seconds(), "client", r.RemoteAddr)
+		log.InfoContext(ctx, a.Request, "status", a.Status, "len", a.Bytes, "seconds", a.Took.Seconds(), "client", r.RemoteAddr)
 	}
 }
 

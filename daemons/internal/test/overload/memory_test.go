@@ -7,9 +7,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"go/version"
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,6 +31,10 @@ const (
 	arqs     = "/v2/accelerator_requests"
 	headers  = " HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n"
 	asBusy   = headers + "X-Auth-Token: " + busyToken + "\r\n"
+
+	// These end the headers. If the handler does not read the body, net/http waits for a small one and refuses a large one.
+	smallUpload = "Content-Length: 9\r\n\r\n"
+	largeUpload = "Content-Length: 1000000\r\n\r\n"
 )
 
 func TestMemoryUnderOverloadIntegration(t *testing.T) {
@@ -39,17 +45,22 @@ func TestMemoryUnderOverloadIntegration(t *testing.T) {
 	}
 
 	cookie := "Cookie: " + strings.Repeat("c", 60000) + "\r\n"
+	longURL := arqs + "?" + strings.Repeat("q", 60000)
 	denseJSON := fmt.Sprintf("%1000000s", `{"a": [`+strings.Repeat(`{"":0},`, 140000)+`{}]}`)
 	for _, load := range []struct {
 		name string
 		run  func(*testing.T, *process)
 	}{
 		{"16 lists", listConcurrently},
-		{"1200 unfinished uploads", flood(1200, "project_share", "POST "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+strings.Repeat(" ", 999000))},
+		{"1200 unfinished uploads", flood(1200, "project_share", "POST "+arqs+asBusy+largeUpload+strings.Repeat(" ", 999000))},
 		{"5000 large headers", flood(5000, "unfinished_headers", "GET /v2"+headers+cookie)},
-		{"500 headers of short lines", flood(500, "unfinished_headers", "GET /v2"+headers+shortLines.String())},
-		{"500 unfinished uploads without a token", flood(500, "idle_connection", "POST "+arqs+headers+shortLines.String()+"Content-Length: 9\r\n\r\n")},
-		{"32 dense bodies", flood(32, "", "PATCH "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+denseJSON)},
+		{"500 headers of short lines", floodWithLines(500, "unfinished_headers", "GET /v2"+headers+shortLines.String())},
+		{"500 unfinished uploads without a token", floodWithLines(500, "idle_connection", "POST "+arqs+headers+shortLines.String()+smallUpload)},
+		{"500 refused large uploads", floodWithLines(500, "idle_connection", "POST "+arqs+headers+shortLines.String()+largeUpload)},
+		{"500 unfinished uploads without a path", floodWithLines(500, "idle_connection", "OPTIONS *"+headers+shortLines.String()+smallUpload)},
+		{"5000 unfinished uploads with large headers", flood(5000, "idle_connection", "POST "+arqs+headers+cookie+smallUpload)},
+		{"5000 unfinished uploads with long URLs", flood(5000, "idle_connection", "POST "+longURL+headers+smallUpload)},
+		{"32 dense bodies", flood(32, "", "PATCH "+arqs+asBusy+largeUpload+denseJSON)},
 		{"slow readers", retryRefusedList},
 		{"1000 hosts with new service tokens", deleteFromEveryHost},
 		{"5000 invalid service tokens", floodWithServiceTokens},
@@ -85,6 +96,16 @@ func checkOthersServed(t *testing.T, p *process) {
 func flood(n int, reason, text string) func(*testing.T, *process) {
 	data := []byte(text)
 	return floodEach(n, reason, func(int) []byte { return data })
+}
+
+// floodWithLines is like flood, for a text with more than 500 header lines. Since Go 1.27, net/http refuses such a
+// request before it can fill the budget.
+func floodWithLines(n int, reason, text string) func(*testing.T, *process) {
+	if version.Compare(runtime.Version(), "go1.27") >= 0 {
+		reason = ""
+	}
+
+	return flood(n, reason, text)
 }
 
 // floodEach is like flood, with a different text for each connection.
