@@ -2,6 +2,8 @@
 SHELL := /bin/bash
 GO ?= go
 BIN := $(CURDIR)/bin
+# The release of Go for make newest-go, as a value of GOTOOLCHAIN. "local" selects the installed one.
+NEWEST_GO := go1.27.5
 GOLANGCI_LINT_VERSION := v2.15.0
 LINT := $(BIN)/golangci-lint-$(GOLANGCI_LINT_VERSION)
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
@@ -26,10 +28,10 @@ TEST_BUILD_FLAGS := '-gcflags=github.com/go-cyborg/cyborg/daemons/...=-l -dwarf=
 SHORT_TEST = GOFLAGS="$$($(GO) env GOFLAGS) $(TEST_BUILD_FLAGS)" $(GO) test -short -vet=off -timeout 30m
 # The targets that make release-check runs. .ci/run and the scheduled workflow read the list with make release-parts.
 RELEASE_PARTS := test system demo format vet cross lint python-lint workflow-lint site compat seeded invariants race vectors consumers \
-	integration mysql interop cluster vm chain kubernetes packages reproducible vulncheck
+	newest-go integration mysql interop cluster vm chain kubernetes packages reproducible vulncheck
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample site test quick system test-build-flags seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm chain kubernetes clean
+.PHONY: help demo sample site test quick system newest-go test-build-flags seeded invariants release-check release-parts reproducible build check format vet cross lint python-lint workflow-lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm chain kubernetes clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,6 +58,14 @@ quick: ## Like make test, but use Go's test cache to omit unchanged packages.
 
 system: ## Run the tests on simulated clouds, with short seeded runs.
 	@$(SHORT_TEST) -count=1 $(SYSTEM_TESTS)
+
+newest-go: ## Run make demo and make test with the newest Go. SHORT=1 only builds pci/specschema.
+	GOTOOLCHAIN=$(NEWEST_GO) $(GO) version
+ifeq ($(SHORT),1)
+	GOTOOLCHAIN=$(NEWEST_GO) $(GO) build ./pci/specschema
+else
+	$(MAKE) GOTOOLCHAIN=$(NEWEST_GO) demo test
+endif
 
 # .ci/run compiles its other steps with the same flags.
 test-build-flags:

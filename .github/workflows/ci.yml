@@ -1,4 +1,5 @@
-# Pushes and pull requests run .ci/run. The weekly run has one job for each part of make release-check.
+# Pushes and pull requests run .ci/run. The weekly run has one job for each part of make release-check, and one
+# for the current release of Go.
 name: CI
 
 on:
@@ -51,3 +52,15 @@ jobs:
         with:
           init-shell: none
       - run: ${{ matrix.command }}
+
+  stable-go:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - run: make newest-go NEWEST_GO=local
