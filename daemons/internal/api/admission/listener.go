@@ -64,8 +64,8 @@ func (l *Listener) addConn(c *conn) (excess *conn) {
 	return excess
 }
 
-// ConfigureServer prepares a server for a [Listener]. The server's handler must be set, and must not use a request
-// after it has returned.
+// ConfigureServer prepares a server for a [Listener]. The server's handler must be set, and must not leave
+// goroutines that use a request. The handler also receives "OPTIONS *".
 func ConfigureServer(server *http.Server) {
 	server.ConnContext = withConn
 	server.ConnState = trackState
@@ -77,6 +77,8 @@ func ConfigureServer(server *http.Server) {
 
 // withHeaderRelease drops the headers of each request that next has answered. If the body is incomplete, net/http keeps
 // the request for another half second, even if its connection was evicted and is no longer charged.
+//
+// Handlers should not modify a request, but net/http copies what it needs from these fields before it calls one.
 func withHeaderRelease(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,6 +55,18 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 
 	ConfigureServer(server)
 
+	var serving sync.WaitGroup
+	server.ConnState = func(c net.Conn, state http.ConnState) {
+		trackState(c, state)
+
+		if state == http.StateNew {
+			serving.Add(1)
+		}
+		if state == http.StateClosed {
+			serving.Done()
+		}
+	}
+
 	go server.Serve(&Listener{Listener: pipes, Budget: b, MaxConnections: maxConnections})
 	t.Cleanup(func() {
 		server.Close()
@@ -62,7 +75,7 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 			t.Errorf("%d bytes remain charged", b.Used())
 		}
 
-		time.Sleep(closeDelay)
+		serving.Wait() // some connections are still in the close delay
 	})
 
 	return pipes
