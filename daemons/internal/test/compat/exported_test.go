@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/test/compat"
 )
 
 const (
@@ -65,13 +67,13 @@ func (at tree) listChanges(t *testing.T, args ...string) []string {
 	return out
 }
 
-// apidiff runs apidiff for the platform of the baselines, because some packages differ between platforms.
+// apidiff runs apidiff with the platform and the Go of the baselines, because the types depend on both.
 func (at tree) apidiff(t *testing.T, args ...string) string {
 	t.Helper()
 
 	cmd := exec.CommandContext(t.Context(), *apidiff, args...)
 	cmd.Dir = string(at)
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64")
+	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "GOTOOLCHAIN="+compat.Toolchain())
 	out, err := cmd.Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		t.Fatalf("apidiff %s: %v\n%s", strings.Join(args, " "), err, failed.Stderr)

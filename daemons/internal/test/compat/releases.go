@@ -1,7 +1,9 @@
 package compat
 
 import (
-	_ "embed" // for releases.txt
+	_ "embed" // for releases.txt and toolchain.txt
+	"go/version"
+	"runtime"
 	"strings"
 )
 
@@ -14,4 +16,20 @@ var releases string
 func NewestRelease() string {
 	commits := strings.Fields(releases)
 	return commits[len(commits)-1]
+}
+
+// toolchain names the Go with which `make baseline` records a release.
+//
+//go:embed toolchain.txt
+var toolchain string
+
+// Toolchain returns the GOTOOLCHAIN for commands that build a release or compare its types. A newer major release of Go
+// may not compile it, and may have moved types of the standard library.
+func Toolchain() string {
+	recorded := strings.TrimSpace(toolchain)
+	if version.Lang(recorded) == version.Lang(runtime.Version()) {
+		return "local" // needs no download, and shares the build cache
+	}
+
+	return recorded
 }

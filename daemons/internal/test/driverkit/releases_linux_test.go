@@ -3,16 +3,12 @@
 package driverkit_test
 
 import (
-	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strings"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/compat"
-	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
 // release names the directory that holds the programs of one version.
@@ -60,24 +56,8 @@ func buildReleases(t *testing.T) string {
 		mustRun(root, "cp", "-r", "--parents", simagentDir, source)
 	}
 
-	withToolchain := []string{"env", "GOTOOLCHAIN=" + selectToolchain(t, source)}
+	withToolchain := []string{"env", "GOTOOLCHAIN=" + compat.Toolchain()}
 	mustRun(source, append(withToolchain, build(previous)...)...)
 	mustRun(root, append(build(current), "./daemons/cyborg-status")...)
 	return dir
-}
-
-// selectToolchain returns the GOTOOLCHAIN for the source of an earlier release, which a newer Go may not compile. It
-// prefers the running Go, whose build cache already has the dependencies.
-func selectToolchain(t *testing.T, source string) string {
-	t.Helper()
-
-	content, err := os.ReadFile(filepath.Join(source, "packaging", "toolchain"))
-	testutil.Must(t, err)
-
-	packaged := strings.TrimSpace(string(content))
-	if version.Lang(packaged) == version.Lang(runtime.Version()) {
-		return "local"
-	}
-
-	return packaged
 }
