@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"strings"
 	"time"
 )
 
@@ -54,6 +55,8 @@ type Verified struct {
 
 // Hash returns the SHA-256 of the record's JSON, which the drive's next record stores as Previous. Fields added to
 // Record are omitted when empty, so that older records keep their hashes.
+//
+// If you put a string that is not UTF-8 into a record, its JSON and its hash depend on the release of Go.
 func (r Record) Hash() (string, error) {
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -62,3 +65,6 @@ func (r Record) Hash() (string, error) {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:]), nil
 }
+
+// replaceInvalidBytes prepares a message for a [Record], so that every release of Go encodes it in the same way.
+func replaceInvalidBytes(message string) string { return strings.ToValidUTF8(message, "\ufffd") }

@@ -391,6 +391,23 @@ func TestRecordsAreAChain(t *testing.T) {
 	}
 }
 
+// latin1Journal fails with a message that is not UTF-8.
+type latin1Journal struct{ journal }
+
+func (*latin1Journal) Clear() error { return errors.New("remove caf\xe9") }
+
+// Go 1.26 and 1.27 encode an invalid byte differently, which would change the record's hash.
+func TestRecordedReasonIsValidUTF8(t *testing.T) {
+	t.Parallel()
+
+	drive := nvmesim.New(nvmesim.Config{Serial: serial, Format: true})
+	record, _ := erase(t, drive, func(o *nvme.Options) { o.Journal = &latin1Journal{} })
+
+	if want := "clear the erase journal: remove caf\ufffd"; record.Reason != want {
+		t.Errorf("the reason is %+q, want %+q", record.Reason, want)
+	}
+}
+
 // drives returns a random drive with tenant data in its namespaces and unallocated capacity.
 func drives(r *rand.Rand, interrupt func(string) error) *nvmesim.Drive {
 	half := func() bool { return r.IntN(2) == 0 }

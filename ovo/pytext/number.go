@@ -77,31 +77,7 @@ func hasValidUnderscores(s string) bool {
 
 // asciiNumber trims white space and converts decimal digits of other scripts to ASCII, as Python does before parsing a
 // number.
-func asciiNumber(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < 0x80 || !unicode.Is(unicode.Nd, r) {
-			return r
-		}
-		return '0' + digitValue(r)
-	}, strings.TrimSpace(s))
-}
-
-// digitValue returns the value of a decimal digit. Unicode keeps the ten digits of a script together, in order.
-func digitValue(r rune) rune {
-	for _, t := range unicode.Nd.R16 {
-		if r >= rune(t.Lo) && r <= rune(t.Hi) {
-			return (r - rune(t.Lo)) % 10
-		}
-	}
-
-	for _, t := range unicode.Nd.R32 {
-		if r >= rune(t.Lo) && r <= rune(t.Hi) {
-			return (r - rune(t.Lo)) % 10
-		}
-	}
-
-	return 0
-}
+func asciiNumber(s string) string { return strings.Map(asciiDigit, strings.TrimSpace(s)) }
 
 // IsSpace reports whether r is white space for str.strip() and \s. This includes U+001C to U+001F, which are not
 // trimmed from numbers.

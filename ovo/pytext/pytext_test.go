@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
@@ -39,6 +40,8 @@ func TestParseInt(t *testing.T) {
 		"5.0":                  "error",
 		"0x5":                  "error",
 		"1e3":                  "error",
+		"\U00010d41":           "1",     // new in Unicode 16
+		"\U00011de1":           "error", // new in Unicode 17
 		"five":                 "error",
 		"²":                    "error",
 		strings.Repeat("9", pytext.MaxDigits) + "0": "error",
@@ -192,4 +195,20 @@ func FuzzNumber(f *testing.F) {
 			t.Errorf("float(%q): %v", text, err)
 		}
 	})
+}
+
+func TestParseIntReadsTheDigitsOfEveryScript(t *testing.T) {
+	t.Parallel()
+
+	var want int64
+	for r := range unicode.MaxRune + 1 {
+		if !unicode.IsDigit(r) || !pytext.Printable(r) {
+			continue
+		}
+
+		if got, err := pytext.ParseInt(string(r)); err != nil || got.Int64() != want {
+			t.Errorf("int(%+q) = %v, %v, want %d", r, got, err, want)
+		}
+		want = (want + 1) % 10
+	}
 }
