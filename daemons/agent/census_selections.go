@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/internal/digesttext"
 	"github.com/go-cyborg/cyborg/pci"
 )
 

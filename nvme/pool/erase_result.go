@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/internal/backoff"
@@ -61,7 +62,7 @@ func (j *job) newRecord(erased nvme.Record, eraseErr error) Record {
 			Started:  a.Began,
 			Finished: time.Now().UTC(),
 			Result:   a.Result,
-			Reason:   a.Reason,
+			Reason:   strings.ToValidUTF8(a.Reason, "\ufffd"),
 		}
 	}
 

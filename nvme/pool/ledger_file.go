@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/go-cyborg/cyborg/internal/digesttext"
 	"github.com/go-cyborg/cyborg/internal/roster"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
@@ -53,7 +54,7 @@ func (r ledgerRow) binding() string {
 	if r.Owner == (Owner{}) {
 		return NeverBound
 	}
-	return HashLine(fmt.Appendf(nil, "%q", r.Owner))[:16]
+	return HashLine(digesttext.Format("%q", r.Owner))[:16]
 }
 
 // load reads the ledger, or creates it in a new state directory.

@@ -204,3 +204,14 @@ func TestFileLedgerIsCreatedOnlyInANewStateDirectory(t *testing.T) {
 		wantEqual(t, "opens", l.load() == nil, c.want)
 	})
 }
+
+func TestBindingDoesNotDependOnTheUnicodeVersion(t *testing.T) {
+	t.Parallel()
+
+	const want = "030a25b63c812043"
+
+	row := ledgerRow{Owner: Owner{Instance: "é\U0001fae9", Project: "p", ARQ: "a"}}
+	if got := row.binding(); got != want {
+		t.Errorf("the binding is %s, want %s", got, want)
+	}
+}

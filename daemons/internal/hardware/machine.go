@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
 	"github.com/go-cyborg/cyborg/internal/cardserial"
+	"github.com/go-cyborg/cyborg/internal/digesttext"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
+	"github.com/go-cyborg/cyborg/internal/digesttext"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/digesttext"
+	"github.com/go-cyborg/cyborg/internal/digesttext"
 )
 
 func TestEveryCharacterIsQuotedAsInGo126(t *testing.T) {
