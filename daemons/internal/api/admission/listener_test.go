@@ -56,8 +56,9 @@ func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 	ConfigureServer(server)
 
 	var serving sync.WaitGroup
+	track := server.ConnState
 	server.ConnState = func(c net.Conn, state http.ConnState) {
-		trackState(c, state)
+		track(c, state)
 
 		if state == http.StateNew {
 			serving.Add(1)
