@@ -12,6 +12,7 @@ var seeds = map[string]string{
 	"arq.HandleInfo":  `"{\"domain\": \"0000\", \"bus\": \"3b\", \"device\": \"00\", \"function\": \"1\"}"`,
 	"client.Time":     `"2026-01-02T03:04:05Z"`,
 	"json.RawMessage": `{"key":7}`,
+	"jsontext.Value":  `{"key":7}`, // json.RawMessage since Go 1.27
 	"ovo.Dict":        `{"b": 7, "a": [0.5, null]}`,
 	"ovo.Set":         `["text"]`,
 	"ovo.Values":      `{"OneOf": ["a", "b"]}`,
