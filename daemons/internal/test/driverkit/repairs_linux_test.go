@@ -27,6 +27,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -39,12 +40,18 @@ const (
 	thirdGPU   = "0000:03:00.0"
 )
 
+// listingLifetime is how long check-ins may rely on a shared listing of Placement. The test's periods are so frequent
+// that the conductors use such listings, as in a large cloud.
+const listingLifetime = 30 * time.Second
+
 // damage changes the rows or providers of a site behind the back of its conductors.
 type damage struct {
 	name  string
 	apply func(*site)
 	// isIgnored means that a report has never reacted to it.
 	isIgnored bool
+	// needsNewListing means that an earlier listing of Placement can hide it.
+	needsNewListing bool
 }
 
 func listDamages() []damage {
@@ -75,11 +82,11 @@ func listDamages() []damage {
 		{name: "drive state deleted", apply: run("DELETE FROM go_cyborg_drive_states")},
 		{name: "host deleted", apply: run("DELETE FROM go_cyborg_hosts")},
 		{name: "host suspended", apply: run("UPDATE go_cyborg_hosts SET stale_at = reported_at, suspended = TRUE")},
-		{name: "provider deleted", apply: func(s *site) { s.send(http.MethodDelete, s.providerPath(secondGPU), nil) }},
+		{name: "provider deleted", needsNewListing: true, apply: func(s *site) { s.send(http.MethodDelete, s.providerPath(secondGPU), nil) }},
 		{name: "provider's traits deleted", isIgnored: true, apply: func(s *site) { s.put(secondGPU, "traits", []string{}) }},
 		{name: "device disabled", apply: run("UPDATE devices SET status = 'maintaining' WHERE id IN " + thirdDevice)},
-		{name: "reservation removed", apply: unreserve},
-		{name: "reservation removed again", apply: unreserve},
+		{name: "reservation removed", needsNewListing: true, apply: unreserve},
+		{name: "reservation removed again", needsNewListing: true, apply: unreserve},
 	}
 }
 
@@ -98,6 +105,11 @@ func TestInteropOnePeriodRepairsWhatThePreviousReleaseRepairs(t *testing.T) {
 		d.apply(old)
 		d.apply(next)
 		damaged := old.describe()
+
+		if d.needsNewListing {
+			testutil.Must(t, backoff.Sleep(t.Context(), listingLifetime))
+		}
+
 		old.runPeriod()
 		next.runPeriod()
 
