@@ -347,7 +347,7 @@ func (e *eraser) finishRecord(err error) (Record, error) {
 	}
 	if err != nil {
 		record.Result = ResultError
-		record.Reason = replaceInvalidBytes(err.Error())
+		record.Reason = hwtext.ReplaceInvalid(err.Error())
 	}
 
 	return *record, err
@@ -366,7 +366,7 @@ func (e *eraser) saveJournal() error {
 }
 
 func (e *eraser) addNote(format string, args ...any) {
-	text := replaceInvalidBytes(fmt.Sprintf(format, args...))
+	text := hwtext.ReplaceInvalid(fmt.Sprintf(format, args...))
 	if !slices.Contains(e.record.Notes, text) {
 		e.record.Notes = append(e.record.Notes, text)
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"strings"
 	"time"
 )
 
@@ -65,6 +64,3 @@ func (r Record) Hash() (string, error) {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:]), nil
 }
-
-// replaceInvalidBytes prepares a message for a [Record], so that every release of Go encodes it in the same way.
-func replaceInvalidBytes(message string) string { return strings.ToValidUTF8(message, "\ufffd") }

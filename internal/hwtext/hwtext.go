@@ -30,6 +30,10 @@ func Escape(text string) string {
 	return escaped.String()
 }
 
+// ReplaceInvalid replaces the bytes of a message that are not UTF-8 with U+FFFD, so that every release of Go writes the
+// same JSON for it. Different texts can give the same result; use [Escape] for an identifier.
+func ReplaceInvalid(message string) string { return strings.ToValidUTF8(message, "\ufffd") }
+
 // DecodeField returns the escaped text of a padded field, such as a drive's serial number. Some drives put the padding in
 // front. The text ends at a NUL, as it does in sysfs, so that the drive and the kernel give the same result.
 func DecodeField(field string) string {

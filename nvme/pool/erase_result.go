@@ -4,10 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/internal/hwtext"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
@@ -62,7 +62,7 @@ func (j *job) newRecord(erased nvme.Record, eraseErr error) Record {
 			Started:  a.Began,
 			Finished: time.Now().UTC(),
 			Result:   a.Result,
-			Reason:   strings.ToValidUTF8(a.Reason, "\ufffd"),
+			Reason:   hwtext.ReplaceInvalid(a.Reason),
 		}
 	}
 
