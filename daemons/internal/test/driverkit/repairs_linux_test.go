@@ -104,12 +104,12 @@ func TestInteropOnePeriodRepairsWhatThePreviousReleaseRepairs(t *testing.T) {
 		old.awaitQuietPeriod()
 		d.apply(old)
 		d.apply(next)
-		damaged := old.describe()
 
 		if d.needsNewListing {
 			testutil.Must(t, backoff.Sleep(t.Context(), listingLifetime))
 		}
 
+		damaged := old.describe()
 		old.runPeriod()
 		next.runPeriod()
 
