@@ -37,6 +37,7 @@ func TestDigestsOfSettingsAreStable(t *testing.T) {
 func TestSettingsDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
 	t.Parallel()
 
+	// Release 9 computes this value with Go 1.26, whose Unicode tables lack U+1FAE9.
 	const want = "27c8f3f2d2c9d093"
 
 	decision := pci.Decision{PhysicalNetwork: "é\U0001fae9", Managed: true}

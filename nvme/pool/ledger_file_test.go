@@ -208,6 +208,7 @@ func TestFileLedgerIsCreatedOnlyInANewStateDirectory(t *testing.T) {
 func TestBindingDoesNotDependOnTheUnicodeVersion(t *testing.T) {
 	t.Parallel()
 
+	// Release 9 computes this value with Go 1.26, whose Unicode tables lack U+1FAE9.
 	const want = "030a25b63c812043"
 
 	row := ledgerRow{Owner: Owner{Instance: "é\U0001fae9", Project: "p", ARQ: "a"}}

@@ -72,6 +72,7 @@ func TestRemovingALineBreaksTheChain(t *testing.T) {
 func TestSealedLineDoesNotDependOnTheGoRelease(t *testing.T) {
 	t.Parallel()
 
+	// Release 9 computes this value with Go 1.26.
 	const want = "cb573b163ca86e7491a4c5b153fdc2091f090ae8e3e73e4e0a6856f87faa1558"
 
 	r := pool.Record{Record: nvme.Record{Version: 1, Reason: "<&>\"\\\b\x00\x7f é \u2028 \ufffd \U0001fae9"}}

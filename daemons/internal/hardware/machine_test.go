@@ -118,6 +118,7 @@ func TestOnlyAnotherNumberOfTheSameModelContradictsAHost(t *testing.T) {
 func TestMachineDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
 	t.Parallel()
 
+	// Release 9 computes this value with Go 1.26, whose Unicode tables lack U+1FAE9.
 	const want = "da51e054e814d7a3337332d94e88590d56c375aba463d14c607cafc5184b1a04"
 
 	machine := Machine{Board: Board{UUID: "u", Serial: "é\U0001fae9"}, BootID: "b", NodeName: "n"}

@@ -25,6 +25,7 @@ func TestTreeDigestIsThatOfEarlierReleases(t *testing.T) {
 }
 
 func TestTreeDigestDoesNotDependOnTheUnicodeVersion(t *testing.T) {
+	// Release 9 computes this value with Go 1.26, whose Unicode tables lack U+1FAE9.
 	const want = "069a9f96e1f43db55260af33317272f56a2cbb403de8559339b3fdb6550e151e"
 
 	tree := reconcile.Tree{Root: "r", Providers: []reconcile.Provider{{UUID: "r", Name: "é\U0001fae9"}}}
