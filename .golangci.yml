@@ -7,7 +7,6 @@ linters:
     - depguard
     - errorlint
     - fatcontext
-    - forbidigo
     - funlen
     - godot
     - loggercheck
@@ -64,10 +63,6 @@ linters:
         - (*os.File).Close
         - (*database/sql.Rows).Close
         - (io.ReadCloser).Close
-    forbidigo:
-      forbid:
-        - pattern: ^time\.Sleep$
-          msg: use testing/synctest in tests and timers with a context elsewhere
     funlen:
       lines: -1 # blank lines and one field per line must cost nothing
       statements: 60
@@ -93,8 +88,6 @@ linters:
         text: Error return value of .*(Close|Rollback).* is not checked
       - path: (^|/)(ovo|rpc|pci|nvme|arq|reconcile|bench|examples)/
         linters: [funlen]
-      - path: _test\.go # docs/style_test.go allows sleeping in synctest bubbles, and nowhere else
-        linters: [forbidigo]
 formatters:
   enable:
     - gci

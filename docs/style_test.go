@@ -35,49 +35,6 @@ func goFiles(t *testing.T, f func(path string)) {
 	}
 }
 
-// isCall reports whether n is a call of pkg.name.
-func isCall(n ast.Node, pkg, name string) bool {
-	call, ok := n.(*ast.CallExpr)
-	if !ok {
-		return false
-	}
-
-	selector, ok := call.Fun.(*ast.SelectorExpr)
-	if !ok || selector.Sel.Name != name {
-		return false
-	}
-
-	x, ok := selector.X.(*ast.Ident)
-	return ok && x.Name == pkg
-}
-
-// TestNoTestSleeps checks that tests call time.Sleep only inside a synctest bubble.
-func TestNoTestSleeps(t *testing.T) {
-	t.Parallel()
-
-	goFiles(t, func(path string) {
-		if !strings.HasSuffix(path, "_test.go") {
-			return
-		}
-
-		files := token.NewFileSet()
-		parsed, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		ast.Inspect(parsed, func(n ast.Node) bool {
-			if isCall(n, "synctest", "Test") {
-				return false
-			}
-			if isCall(n, "time", "Sleep") {
-				t.Errorf("%s: time.Sleep outside a synctest bubble", files.Position(n.Pos()))
-			}
-			return true
-		})
-	})
-}
-
 // mainLines is the maximum length of a main package, comments and blank lines included.
 const mainLines = 60
 

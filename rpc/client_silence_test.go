@@ -120,7 +120,7 @@ func TestHeartbeatsPreventResend(t *testing.T) {
 		checkEqual(t, "_timeout", "6", string(r.Timeout))
 
 		for range 10 {
-			pause(3 * time.Second)
+			time.Sleep(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
 		}
 
@@ -220,7 +220,7 @@ func TestCallSurvivesKilledServer(t *testing.T) {
 			return accepted, serveOn(t, tr, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
 				runs.Add(1)
 				accepted <- struct{}{}
-				pause(takes)
+				time.Sleep(takes)
 				return "pong", nil
 			})}})
 		}

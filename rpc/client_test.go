@@ -172,7 +172,7 @@ func TestHeartbeatResetsMonitorButNotDeadline(t *testing.T) {
 		checkEqual(t, "_timeout", "4", string(r.Timeout))
 
 		for range 2 {
-			pause(3 * time.Second)
+			time.Sleep(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
 		}
 
@@ -187,7 +187,7 @@ func TestHeartbeatResetsMonitorButNotDeadline(t *testing.T) {
 		start = time.Now()
 		r, wait = startCall(t, t.Context(), bus, to)
 		for range 3 {
-			pause(3 * time.Second)
+			time.Sleep(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
 		}
 		if _, err = wait(); !errors.As(err, &timeout) || timeout.Reached != "confirmed" {

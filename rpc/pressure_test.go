@@ -86,7 +86,7 @@ func TestRepliesWaitForTheBroker(t *testing.T) {
 				}
 			}()
 
-			pause(time.Minute)
+			time.Sleep(time.Minute)
 			synctest.Wait()
 			if bus.bytes < 16<<20 || bus.bytes > 33<<20 || served.Load() > 40 {
 				t.Errorf("%d requests served, %d MiB held by a broker that takes nothing", served.Load(), bus.bytes>>20)

@@ -74,7 +74,7 @@ func TestRepeatedRequestGetsItsAnswer(t *testing.T) {
 		var ran atomic.Int32
 		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
 			ran.Add(1)
-			pause(time.Second)
+			time.Sleep(time.Second)
 			return "pong", nil
 		})}})
 
@@ -88,7 +88,7 @@ func TestRepeatedRequestGetsItsAnswer(t *testing.T) {
 		deliver("at first", 0)
 		bus.lose <- struct{}{}
 		deliver("while it runs", 0)
-		pause(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		deliver("without a loss since", 1)
 		bus.lose <- struct{}{}
 		deliver("after a loss", 2)
@@ -107,7 +107,7 @@ func TestRepeatedRequestGetsItsAnswer(t *testing.T) {
 		deliver("without an id", 0)
 		bus.lose <- struct{}{}
 		deliver("without an id", 0)
-		pause(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		checkEqual(t, "answers without an id", 2, len(bus.sent))
 	})
 }
@@ -148,7 +148,7 @@ func TestRequestExpiresWhileWorkersAreBusy(t *testing.T) {
 		serveOn(t, bus, rpc.ServerConfig{
 			Workers: 1,
 			Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
-				pause(10 * time.Second)
+				time.Sleep(10 * time.Second)
 				return "", nil
 			})},
 			Observe: func(e rpc.Event) { events = append(events, e.Kind) },
@@ -156,9 +156,9 @@ func TestRequestExpiresWhileWorkersAreBusy(t *testing.T) {
 
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
 		waiting := bus.deliver(rpc.Delivery{Body: request("ping", "2", ""), TTL: 5 * time.Second})
-		pause(9 * time.Second)
+		time.Sleep(9 * time.Second)
 		checkEqual(t, "settled", 0, len(waiting.all()))
-		pause(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		checkEqual(t, "settled", []bool{true}, waiting.all())
 		checkEqual(t, "events", []rpc.EventKind{rpc.EventExpired}, events)

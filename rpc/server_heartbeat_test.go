@@ -35,12 +35,12 @@ func TestHeartbeats(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				bus := newTap()
 				serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("slow", func(context.Context) (string, error) {
-					pause(4900 * time.Millisecond)
+					time.Sleep(4900 * time.Millisecond)
 					return "slept", nil
 				})}})
 
 				bus.deliver(rpc.Delivery{Body: request(method, "1", `, "_timeout": `+timeout)})
-				pause(time.Minute)
+				time.Sleep(time.Minute)
 
 				beats := 0
 				for len(bus.sent) > 1 {
@@ -68,12 +68,12 @@ func TestHeartbeatsEndWithTheirQueue(t *testing.T) {
 		bus.outcome = func(rpc.Message) error { return rpc.ErrUndeliverable }
 
 		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("slow", func(context.Context) (string, error) {
-			pause(time.Minute)
+			time.Sleep(time.Minute)
 			return "", nil
 		})}})
 
 		bus.deliver(rpc.Delivery{Body: request("slow", "1", `, "_timeout": 2`)})
-		pause(59 * time.Second)
+		time.Sleep(59 * time.Second)
 		checkEqual(t, "heartbeats", 1, len(bus.sent))
 	})
 }

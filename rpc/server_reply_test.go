@@ -59,19 +59,19 @@ func TestReplyToAMissingQueue(t *testing.T) {
 		}
 
 		checkEqual(t, "waited", time.Duration(0), time.Since(start))
-		pause(70 * time.Second)
+		time.Sleep(70 * time.Second)
 		synctest.Wait()
 		checkEqual(t, "dropped", int32(50), dropped.Load())
 		checkEqual(t, "log lines", 50, strings.Count(log.String(), "reply dropped"))
 		checkEqual(t, "attempts for one", 240, countAttempts(bus, "reply_of_dead7")) // excludes the first attempt, consumed above
 
 		bus.deliver(rpc.Delivery{Body: request("ping", "dead7", `, "_unique_id": "again"`)}) // the same queue within the minute
-		pause(10 * time.Second)
+		time.Sleep(10 * time.Second)
 		checkEqual(t, "attempts within the minute", 0, countAttempts(bus, "reply_of_dead7"))
 		checkEqual(t, "dropped", int32(51), dropped.Load())
-		pause(time.Minute)
+		time.Sleep(time.Minute)
 		bus.deliver(rpc.Delivery{Body: request("ping", "dead7", `, "_unique_id": "later"`)})
-		pause(time.Second)
+		time.Sleep(time.Second)
 		if countAttempts(bus, "reply_of_dead7") == 0 {
 			t.Error("the queue was not tried again after a minute")
 		}
@@ -88,13 +88,13 @@ func TestReplyRetry(t *testing.T) {
 			bus.outcome = undeliverableIf(func(string) bool { return true })
 			serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints(), ReplyRetry: retry})
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
-			pause(max(retry, 0) + time.Second)
+			time.Sleep(max(retry, 0) + time.Second)
 			checkEqual(t, "attempts", want, countAttempts(bus, "reply_of_1"))
-			pause(58 * time.Second)
+			time.Sleep(58 * time.Second)
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", `, "_unique_id": "again"`)})
 			synctest.Wait()
 			checkEqual(t, "attempts within the minute", 0, countAttempts(bus, "reply_of_1"))
-			pause(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", `, "_unique_id": "later"`)})
 			synctest.Wait()
 			checkEqual(t, "attempts after the minute", 1, countAttempts(bus, "reply_of_1"))
@@ -127,7 +127,7 @@ func TestReplyQueueComesBack(t *testing.T) {
 		bus.outcome = undeliverableIf(func(string) bool { return time.Now().Before(back) })
 		serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints(), Observe: func(e rpc.Event) { t.Errorf("event %v", e) }})
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
-		pause(time.Minute)
+		time.Sleep(time.Minute)
 		checkEqual(t, "attempts", 21, len(bus.sent))
 	})
 }
@@ -153,7 +153,7 @@ func TestLargeRepliesDoNotPileUp(t *testing.T) {
 		}
 
 		checkEqual(t, "dropped", []string{"3"}, dropped)
-		pause(59 * time.Second)
+		time.Sleep(59 * time.Second)
 		checkEqual(t, "dropped within the minute", 1, len(dropped))
 	})
 }
@@ -167,7 +167,7 @@ func TestStopDropsUndeliverableReplies(t *testing.T) {
 		bus.outcome = undeliverableIf(func(string) bool { return true })
 
 		stop := serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
-			pause(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			return "", nil
 		})}})
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"testing/synctest"
-	"time"
 
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -72,6 +71,3 @@ func (t *tap) deliver(d rpc.Delivery) *settlement {
 	t.inbox <- d
 	return s
 }
-
-// pause advances the synctest clock by d.
-func pause(d time.Duration) { <-time.After(d) }

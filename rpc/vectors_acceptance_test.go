@@ -190,7 +190,7 @@ func labEndpoint() *rpc.Endpoint {
 	}
 
 	rpc.NewMethod[slow, string]("slow", "1.0").Handle(e, func(_ context.Context, a slow) (string, error) {
-		<-time.After(time.Duration(a.N) * time.Second)
+		time.Sleep(time.Duration(a.N) * time.Second)
 		return "slept", nil
 	})
 
@@ -254,7 +254,7 @@ func (o requestVariant) check(t *testing.T, want []answer) {
 	}
 
 	settled := bus.deliver(rpc.Delivery{Body: o.bytes(t, "fresh"), Invalid: wire.CheckContent(o.contentType, o.encoding)})
-	pause(1600 * time.Millisecond)
+	time.Sleep(1600 * time.Millisecond)
 
 	if len(want) > 0 {
 		got := <-bus.sent

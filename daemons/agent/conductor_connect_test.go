@@ -22,7 +22,7 @@ func TestConnectCallsHooks(t *testing.T) {
 		bus := memory.New()
 		ep := rpc.NewEndpoint("", cyborgrpc.ConductorVersion)
 		cyborgrpc.ReportData.Handle(ep, func(context.Context, cyborgrpc.ReportDataArgs) (rpc.Null, error) {
-			<-time.After(time.Minute)
+			time.Sleep(time.Minute)
 			return rpc.Null{}, nil
 		})
 
@@ -54,7 +54,7 @@ func TestConnectCallsHooks(t *testing.T) {
 			t.Errorf("ReportData() = %v", err)
 		}
 
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(called) != 1 || called[0] != "report_data" {
 			t.Errorf("intercepted calls = %v, want only report_data", called)

@@ -154,7 +154,7 @@ func (tt noRulesCase) run(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()
-	<-time.After(4*agent.DefaultInterval + time.Second)
+	time.Sleep(4*agent.DefaultInterval + time.Second)
 	synctest.Wait()
 
 	c.change(func(c *conductor) {
@@ -174,7 +174,7 @@ func (tt noRulesCase) run(t *testing.T) {
 		c.readErr = nil // simulate an upgraded conductor; the version cap changes only on restart
 	})
 
-	<-time.After(agent.DefaultInterval)
+	time.Sleep(agent.DefaultInterval)
 	synctest.Wait()
 
 	c.change(func(*conductor) {

@@ -50,7 +50,7 @@ func (r *reports) startConductor(t *testing.T, bus *memory.Bus) (kill func()) {
 	life := &killableBus{Bus: bus}
 	ep := rpc.NewEndpoint("", "1.0")
 	cyborgrpc.ReportData.Handle(ep, func(_ context.Context, a cyborgrpc.ReportDataArgs) (rpc.Null, error) {
-		<-time.After(4 * time.Second)
+		time.Sleep(4 * time.Second)
 
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -96,7 +96,7 @@ func TestReportsSurviveConductorCrashes(t *testing.T) {
 
 		for i := range hosts {
 			agents.Go(func() {
-				<-time.After(time.Duration(i) * agent.DefaultInterval / hosts)
+				time.Sleep(time.Duration(i) * agent.DefaultInterval / hosts)
 				if err := runAgent(ctx, bus, fmt.Sprintf("compute-%d", i)); err != nil {
 					t.Error(err)
 				}
@@ -104,18 +104,18 @@ func TestReportsSurviveConductorCrashes(t *testing.T) {
 		}
 
 		for range 5 {
-			<-time.After(2*time.Minute - 2*time.Second)
+			time.Sleep(2*time.Minute - 2*time.Second)
 			before := stored.losses()
 			kill()
 			if stored.losses() == before {
 				t.Error("a kill hit no report")
 			}
 
-			<-time.After(2 * time.Second)
+			time.Sleep(2 * time.Second)
 			kill = stored.startConductor(t, bus)
 		}
 
-		<-time.After(2 * agent.DefaultInterval)
+		time.Sleep(2 * agent.DefaultInterval)
 		end := time.Now()
 		cancel()
 		agents.Wait()

@@ -38,7 +38,7 @@ func TestPeriodicReportSurvivesConfigError(t *testing.T) {
 		reports := func(after time.Duration, want int) {
 			t.Helper()
 
-			<-time.After(after)
+			time.Sleep(after)
 			synctest.Wait()
 
 			c.mu.Lock()

@@ -173,7 +173,7 @@ func (c *tracingConductor) OwnerChecks() cyborg.OwnerChecks {
 
 // beginCleanup takes simulated time, so that the calls of a cleanup follow those of the report that has started it.
 func (c *tracingConductor) beginCleanup(call string) error {
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	c.setState("cleaning")
 	return c.record(call)
 }
@@ -221,7 +221,7 @@ func (c *tracingConductor) runAgent(t *testing.T, drivers ...agent.Driver) {
 		}
 	})
 
-	<-time.After(agent.DefaultInterval / 2)
+	time.Sleep(agent.DefaultInterval / 2)
 	synctest.Wait()
 }
 
@@ -242,7 +242,7 @@ func (c *tracingConductor) wantCalls(t *testing.T, situation string, want ...str
 // wantNextPeriod lets one period pass and checks its calls.
 func (c *tracingConductor) wantNextPeriod(t *testing.T, situation string, want ...string) {
 	t.Helper()
-	<-time.After(agent.DefaultInterval)
+	time.Sleep(agent.DefaultInterval)
 	synctest.Wait()
 	c.wantCalls(t, situation, want...)
 }

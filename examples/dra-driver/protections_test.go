@@ -98,7 +98,7 @@ func TestRenumberedDriveIsRefusedAndReturnsAfterItsClaim(t *testing.T) {
 		}
 
 		h.boot(model+"nvme", bus1, bus2)
-		<-time.After(5 * time.Minute)
+		time.Sleep(5 * time.Minute)
 
 		for address, claim := range claims {
 			_, err := h.prepare(claim, address)
@@ -123,7 +123,7 @@ func TestRenumberedDriveIsRefusedAndReturnsAfterItsClaim(t *testing.T) {
 
 		h.close()
 		h.boot(model+"nvme", bus2, bus3)
-		<-time.After(5 * time.Minute)
+		time.Sleep(5 * time.Minute)
 		h.wantPublished(2)
 		for _, address := range []string{bus2, bus3} {
 			if h.machine.Holds(address, []byte("secret")) {

@@ -49,7 +49,7 @@ func TestScanIsSharedOnlyWhileItIsRecentAndTheCacheIsOpen(t *testing.T) {
 		want("open", 3)
 		want("still open", 3)
 
-		<-time.After(3 * time.Second)
+		time.Sleep(3 * time.Second)
 		want("old", 4)
 
 		b.cache.Discard()

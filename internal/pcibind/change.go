@@ -129,7 +129,7 @@ func (f Function) CheckSettled(wait time.Duration) error {
 		if !time.Now().Before(deadline) {
 			return newBlockedError(f.Address)
 		}
-		<-time.After(pollInterval)
+		time.Sleep(pollInterval)
 	}
 
 	return nil

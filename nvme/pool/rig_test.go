@@ -101,7 +101,7 @@ func (r *rig) startManager(m *pool.Manager) (ctx context.Context, stop func()) {
 }
 
 func advance(d time.Duration) {
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 }
 

@@ -79,7 +79,7 @@ func ReadType(tree Tree, parent pci.Address, id string) (Type, error) {
 
 	t, isStable, err := readTwice(tree, parent, id)
 	for attempt := 1; err == nil && !isStable && attempt < maxAttempts; attempt++ {
-		<-time.After(retryDelay)
+		time.Sleep(retryDelay)
 		t, isStable, err = readTwice(tree, parent, id)
 	}
 

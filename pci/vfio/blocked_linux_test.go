@@ -32,7 +32,7 @@ func (k *blockingKernel) WriteAttribute(path, text string) error {
 		return err
 	}
 
-	<-time.After(k.unbindTime)
+	time.Sleep(k.unbindTime)
 	if text == gpu && k.isArmed.Load() {
 		k.blocked.Add(1)
 		<-k.release
@@ -91,7 +91,7 @@ func (r blockingRig) restoreFirst(ctx context.Context) error { return r.Restore(
 func (r blockingRig) endWrite() {
 	r.kernel.isArmed.Store(false)
 	close(r.kernel.release)
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	synctest.Wait()
 }
 

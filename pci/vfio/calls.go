@@ -86,7 +86,7 @@ func (t *callTracker) drain() {
 	t.mu.Unlock()
 
 	for t.isMakingProgress() {
-		<-time.After(closePollInterval)
+		time.Sleep(closePollInterval)
 	}
 
 	t.mu.Lock()

@@ -81,7 +81,7 @@ func TestCloseEndsCallsThatAreBlockedForThirtySeconds(t *testing.T) {
 		r.kernel.isArmed.Store(true)
 		blocked := r.start(r.bindFirst)
 		queued := r.start(r.restoreFirst)
-		<-time.After(10 * time.Second)
+		time.Sleep(10 * time.Second)
 		r.wantCloseToTake(20 * time.Second)
 
 		for _, err := range []error{<-blocked, <-queued} {

@@ -257,7 +257,7 @@ func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 
 	slow.Handle(ep, func(context.Context, struct{}) (string, error) {
 		close(started)
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		return "slept", nil
 	})
 
@@ -268,7 +268,7 @@ func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 		<-started
 		r.Freeze()
 		r.Cut()
-		<-time.After(8 * time.Second)
+		time.Sleep(8 * time.Second)
 		r.Thaw()
 		r.Cut()
 	}()

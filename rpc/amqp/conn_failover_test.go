@@ -141,7 +141,7 @@ func TestIntegrationMessageToOnlyBrokerSurvivesNetworkGap(t *testing.T) {
 	must(t, sendTo(t, tr, rpc.Message{To: to, Resend: true}))
 	r.Freeze()
 	once := startSend(t, tr, rpc.Message{To: to, Body: []byte("once")})
-	pause(5 * failoverTimeout / 2) // longer than the deadlines for silence and for confirmations
+	time.Sleep(5 * failoverTimeout / 2) // longer than the deadlines for silence and for confirmations
 	r.Thaw()
 	must(t, once())
 }
@@ -246,7 +246,7 @@ func TestIntegrationBlockedPublisherKeepsItsConnection(t *testing.T) {
 
 	losses.Store(0)
 	held := startSend(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}, Resend: true})
-	pause(3 * failoverTimeout) // longer than the deadlines for silence and for confirmations
+	time.Sleep(3 * failoverTimeout) // longer than the deadlines for silence and for confirmations
 	if link := tr.Health()[0]; link.State != amqp.StateBlocked || losses.Load() > 0 {
 		t.Errorf("link is %s after %d lost connections: %v", link.State, losses.Load(), link.LastError)
 	}

@@ -255,7 +255,7 @@ func TestOperatorErrorsAreLoggedRepeatedly(t *testing.T) {
 				l, host := newLink("publish", &config, nil), Host{Name: "one"}
 				for range 10 { // five minutes in total
 					l.logError(t.Context(), host, "cannot use the broker", c.err)
-					<-time.After(30 * time.Second)
+					time.Sleep(30 * time.Second)
 				}
 
 				if got := strings.Count(log.String(), "cannot use"); got != c.want || mismatches > 1 {

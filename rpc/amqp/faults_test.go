@@ -229,8 +229,6 @@ type fault struct {
 	routeWait time.Duration
 }
 
-func pause(d time.Duration) { <-time.NewTimer(d).C }
-
 func faults() []fault {
 	return []fault{
 		{
@@ -239,7 +237,7 @@ func faults() []fault {
 			breakIt: func(_ *testing.T, r *rig) {
 				for range 3 {
 					r.node.ctl("close_all_connections", "test")
-					pause(300 * time.Millisecond)
+					time.Sleep(300 * time.Millisecond)
 				}
 			},
 		},
@@ -249,7 +247,7 @@ func faults() []fault {
 			routeWait:        15 * time.Second,
 			breakIt: func(_ *testing.T, r *rig) {
 				r.node.ctl("stop_app")
-				pause(time.Second)
+				time.Sleep(time.Second)
 				r.node.ctl("start_app")
 			},
 		},
@@ -284,7 +282,7 @@ func faults() []fault {
 			breakIt: func(_ *testing.T, r *rig) {
 				for range 5 {
 					r.relay.Cut()
-					pause(250 * time.Millisecond)
+					time.Sleep(250 * time.Millisecond)
 				}
 			},
 		},
@@ -293,7 +291,7 @@ func faults() []fault {
 			maxFailedPercent: 75,
 			breakIt: func(_ *testing.T, r *rig) {
 				r.relay.Freeze()
-				pause(12 * time.Second)
+				time.Sleep(12 * time.Second)
 				r.relay.Thaw()
 			},
 		},
@@ -301,7 +299,7 @@ func faults() []fault {
 			name: "memory alarm",
 			breakIt: func(_ *testing.T, r *rig) {
 				r.node.ctl("set_vm_memory_high_watermark", "0.0000001")
-				pause(3 * time.Second)
+				time.Sleep(3 * time.Second)
 				r.node.ctl("set_vm_memory_high_watermark", "0.4")
 			},
 		},

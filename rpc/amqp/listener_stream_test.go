@@ -135,7 +135,7 @@ func (l *disconnectingReceiver) Deliver(ctx context.Context, d rpc.Delivery) {
 
 	l.lose()
 	l.lose = nil
-	pause(time.Second) // wait for the library to notice
+	time.Sleep(time.Second) // wait for the library to notice
 	l.err = d.Settle(true)
 }
 

@@ -170,7 +170,7 @@ func TestIntegrationQueueMismatch(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("health: %+v", tr.Health())
 		}
-		<-time.After(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
 
 	if !strings.Contains(mismatch.Object, topic) {

@@ -76,9 +76,9 @@ func stopInTime(t *testing.T, url, topic string, breakIt func()) {
 		})
 	}
 
-	<-time.After(500 * time.Millisecond)
+	time.Sleep(500 * time.Millisecond)
 	breakIt()
-	<-time.After(time.Second)
+	time.Sleep(time.Second)
 	start := time.Now()
 	cancel()
 

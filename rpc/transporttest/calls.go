@@ -244,7 +244,7 @@ func testMonitor(t *testing.T, p Pair) {
 	watched.Monitor = 2 * time.Second
 
 	go func() {
-		pause(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		close(f.release)
 	}()
 
@@ -317,10 +317,10 @@ func testDrain(t *testing.T, p Pair) {
 	}
 
 	receive(t, f.notes, "the note") // the slow call was accepted before or soon after
-	pause(quietPeriod)
+	time.Sleep(quietPeriod)
 
 	go func() {
-		pause(quietPeriod)
+		time.Sleep(quietPeriod)
 		close(f.release)
 	}()
 
@@ -369,7 +369,7 @@ func testRouteWait(t *testing.T, p Pair) {
 		answers <- err
 	}()
 
-	pause(quietPeriod)
+	time.Sleep(quietPeriod)
 	late.startServer(t, p, "host-a", rpc.ServerConfig{})
 	if err := receive(t, answers, "the answer of the server that came late"); err != nil {
 		t.Error(err)
@@ -402,7 +402,7 @@ func testDeadline(t *testing.T, p Pair) {
 		ended <- err
 	}()
 
-	pause(quietPeriod)
+	time.Sleep(quietPeriod)
 	giveUp(cause)
 
 	_, before := slow.Call(ctx, f.remote, noArgs{})

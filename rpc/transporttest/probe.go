@@ -116,9 +116,6 @@ func expectNoDelivery(t *testing.T, ch <-chan string) {
 	}
 }
 
-// pause sleeps for d.
-func pause(d time.Duration) { <-time.After(d) }
-
 // send sends a body and waits for the outcome.
 func send(t *testing.T, tr rpc.Transport, to rpc.Address, body string, ttl time.Duration) error {
 	t.Helper()

@@ -61,7 +61,7 @@ func testCompetingConsumers(t *testing.T, p Pair) {
 	topic := newTopic()
 
 	worker := func(string) verdict {
-		pause(time.Millisecond)
+		time.Sleep(time.Millisecond)
 		return acknowledge
 	}
 
@@ -104,7 +104,7 @@ func testExpiry(t *testing.T, p Pair) {
 	to := rpc.Address{Topic: topic, Server: "a"}
 	ttl := sendShortLived(t, p.Client, to)
 	mustSend(t, p.Client, to, "cast")
-	pause(ttl + quietPeriod)
+	time.Sleep(ttl + quietPeriod)
 
 	again := startProbe(t, p.Server, source, &probe{})
 	if got := receive(t, again.bodies, "the cast"); got != "cast" {
@@ -179,12 +179,12 @@ func testCompletion(t *testing.T, p Pair) {
 	for i := range n {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
-			pause(time.Duration(rand.IntN(20)) * time.Millisecond)
+			time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
 			cancel()
 		}()
 
 		go func() {
-			pause(time.Duration(rand.IntN(20)) * time.Millisecond)
+			time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
 			p.Client.Send(ctx, rpc.Message{To: rpc.Address{Topic: topic}, Body: []byte(`{}`)}, func(error) {
 				if counts[i].Add(1) == 1 {
 					all.Done()
@@ -195,7 +195,7 @@ func testCompletion(t *testing.T, p Pair) {
 
 	closer, canClose := p.Client.(interface{ Close(context.Context) error })
 	if canClose {
-		pause(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 		if err := closer.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -208,7 +208,7 @@ func testCompletion(t *testing.T, p Pair) {
 	}()
 
 	receive(t, done, "the completion of every message")
-	pause(quietPeriod)
+	time.Sleep(quietPeriod)
 
 	for i := range counts {
 		if got := counts[i].Load(); got != 1 {
@@ -335,7 +335,7 @@ func testLossWhileBlocked(t *testing.T, p Pair) {
 		func() { p.Breaker.Cut(t) },
 		func() { p.Breaker.DeleteQueue(t, topic+".a") },
 	} {
-		pause(quietPeriod) // wait for the message to reach the receiver
+		time.Sleep(quietPeriod) // wait for the message to reach the receiver
 		disturb()
 		if receive(t, l.up, "the report of the loss") {
 			t.Error("up was reported twice")
@@ -381,6 +381,6 @@ func eventually(t *testing.T, f func() error) {
 			t.Fatalf("still failing after %s: %v", waitTimeout, err)
 		}
 
-		pause(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
 }

@@ -71,7 +71,7 @@ func TestIntegrationCustomMediatorIsCalledOverRPC(t *testing.T) {
 	agents, err := cyborgrpc.NewAgentAPI(client, cyborgrpc.DefaultLimits())
 	check(err)
 
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		err = agents.CreateVGPUMdev(rpc.WithRequest(t.Context(), rpc.AdminContext()), "h", cyborgrpc.MdevArgs{
 			PCIAddr:   "0000:81:00.0",
 			AskedType: "npu-1",

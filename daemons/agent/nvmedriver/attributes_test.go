@@ -81,7 +81,7 @@ func reportedAttributes(t *testing.T, cfg Config) string {
 			}
 		}
 
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 	}
 
 	return strings.Join(values, " ")

@@ -15,9 +15,6 @@ import (
 // report returns a report of n devices whose content does not matter.
 func report(n int) []cyborgrpc.ReportedDevice { return make([]cyborgrpc.ReportedDevice, n) }
 
-// wait passes time in a synctest bubble.
-func wait(d time.Duration) { <-time.After(d) }
-
 // One report runs at a time, and only the newest waiting report is applied.
 func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 	t.Parallel()
@@ -29,7 +26,7 @@ func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 			if running++; running > 1 {
 				t.Error("two runs of one host at once")
 			}
-			wait(10 * time.Second)
+			time.Sleep(10 * time.Second)
 			carried = append(carried, len(reported))
 			running--
 			return nil
@@ -38,7 +35,7 @@ func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 		answers := make(chan error, 4)
 		for n := range 4 {
 			go func() {
-				wait(time.Duration(n) * time.Second)
+				time.Sleep(time.Duration(n) * time.Second)
 				answers <- s.submit(t.Context(), "h", report(n), time.Minute)
 			}()
 		}
@@ -69,7 +66,7 @@ func TestEqualReportJoinsRun(t *testing.T) {
 		s := &reportQueue{apply: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
 			carried++
 			durable()
-			wait(10 * time.Minute)
+			time.Sleep(10 * time.Minute)
 			return nil
 		}}
 
@@ -83,7 +80,7 @@ func TestEqualReportJoinsRun(t *testing.T) {
 			if err := s.submit(t.Context(), "h", device(), budget); err != nil || time.Since(began) != budget {
 				t.Errorf("answered %v after %s", err, time.Since(began))
 			}
-			wait(time.Minute - budget)
+			time.Sleep(time.Minute - budget)
 		}
 
 		if carried != 1 {
@@ -94,7 +91,7 @@ func TestEqualReportJoinsRun(t *testing.T) {
 		// of its original run.
 		answers := make(chan error, 2)
 		go func() { answers <- s.submit(t.Context(), "h", report(2), budget) }()
-		wait(time.Second)
+		time.Sleep(time.Second)
 		go func() { answers <- s.submit(t.Context(), "h", device(), budget) }()
 
 		for range 2 {
@@ -140,7 +137,7 @@ func TestHostsRunConcurrently(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		s := &reportQueue{apply: func(context.Context, string, []cyborgrpc.ReportedDevice, func()) error {
-			wait(10 * time.Second)
+			time.Sleep(10 * time.Second)
 			return nil
 		}}
 
@@ -180,9 +177,9 @@ func TestReplyBudget(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				finished := false
 				s := &reportQueue{apply: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
-					wait(tt.durable)
+					time.Sleep(tt.durable)
 					durable()
-					wait(tt.done - tt.durable)
+					time.Sleep(tt.done - tt.durable)
 					finished = true
 					return tt.err
 				}}

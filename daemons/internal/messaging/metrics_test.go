@@ -68,7 +68,7 @@ func newMeasured(t *testing.T) *measured {
 
 	ep := rpc.NewEndpoint("", "1.1")
 	work.Handle(ep, func(_ context.Context, a args) (string, error) {
-		<-time.After(30 * time.Millisecond)
+		time.Sleep(30 * time.Millisecond)
 
 		switch a.Outcome {
 		case "not found":
@@ -76,7 +76,7 @@ func newMeasured(t *testing.T) *measured {
 		case "unmapped":
 			return "", errors.New("secret")
 		case "slow":
-			<-time.After(time.Minute)
+			time.Sleep(time.Minute)
 		case "relayed":
 			return "", &rpc.RemoteError{Class: rpc.Class{Module: "somewhere", Name: "Odd"}}
 		}
@@ -127,7 +127,7 @@ func TestMetricsPage(t *testing.T) {
 			t.Error(err)
 		}
 
-		<-time.After(time.Minute) // wait for the late reply to the timed-out call
+		time.Sleep(time.Minute) // wait for the late reply to the timed-out call
 		synctest.Wait()
 
 		for range 3 {
@@ -180,7 +180,7 @@ func TestMetricsAreBounded(t *testing.T) {
 			}
 
 			synctest.Wait()
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			_, _ = work.Call(context.Background(), m.remote.On("host-"+id), args{})
 
 			m.metrics.client.measure(context.Background(), rpc.CallInfo{Side: rpc.SideClient, Kind: rpc.KindCall, Method: "work"}, func(context.Context) error {

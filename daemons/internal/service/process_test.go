@@ -84,7 +84,7 @@ func (r *recorder) part(name string, stopTakes time.Duration) Part {
 		Name: name,
 		Run: func(ctx context.Context) error {
 			<-ctx.Done()
-			<-time.After(stopTakes)
+			time.Sleep(stopTakes)
 			r.note("stopped " + name)
 			return ctx.Err()
 		},
@@ -121,7 +121,7 @@ func TestStopIsBounded(t *testing.T) {
 			t.Errorf("error %v after %s", err, time.Since(began))
 		}
 
-		<-time.After(time.Minute) // let the part finish
+		time.Sleep(time.Minute) // let the part finish
 	})
 }
 
@@ -150,7 +150,7 @@ func TestSecondInterruptEndsAtOnce(t *testing.T) {
 			t.Errorf("took %s", time.Since(began))
 		}
 
-		<-time.After(time.Minute) // let the part finish
+		time.Sleep(time.Minute) // let the part finish
 	})
 }
 

@@ -73,7 +73,7 @@ func TestPausedClientCommitsOnceIntegration(t *testing.T) {
 				cfg.Fault = func(p store.Point) error {
 					if p.Op == "CreateProfile" && p.Stage == store.StageCommit {
 						if attempts++; attempts == 1 {
-							<-time.After(c.pause)
+							time.Sleep(c.pause)
 						}
 					}
 					return nil

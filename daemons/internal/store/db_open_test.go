@@ -27,7 +27,7 @@ func TestOpenWaitsForAnotherSQLiteWriter(t *testing.T) {
 	defer writing.Wait()
 
 	writing.Go(func() {
-		<-time.After(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 		if err := writer.Commit(); err != nil {
 			t.Error(err)
 		}

@@ -84,7 +84,7 @@ func killAmongBinds(t *testing.T, server *testutil.DatabaseServer, s *store.Stor
 			server.Kill()
 			go func() {
 				defer close(back)
-				<-time.After(away)
+				time.Sleep(away)
 				server.Up()
 			}()
 		}

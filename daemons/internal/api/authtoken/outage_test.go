@@ -13,7 +13,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
-	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // TestConcurrentCallersShareValidation checks that one validation serves all callers, even if the first one cancels.
@@ -103,7 +102,7 @@ func TestOutage(t *testing.T) {
 				if _, err := call(a, "GET", "/v2/devices", "X-Auth-Token", "bob"); err == nil {
 					break
 				}
-				_ = backoff.Sleep(t.Context(), 50*time.Millisecond)
+				time.Sleep(50 * time.Millisecond)
 			}
 
 			see("bob", true)

@@ -64,14 +64,14 @@ func TestReadinessFollowsReports(t *testing.T) {
 		s.log.Reset()
 
 		for period := 1; period <= 2; period++ {
-			<-time.After(agent.DefaultInterval)
+			time.Sleep(agent.DefaultInterval)
 			s.recordResult(errAway)
 			s.expect(t, "fewer than three failures", true, "")
 		}
 
-		<-time.After(agent.DefaultInterval)
+		time.Sleep(agent.DefaultInterval)
 		s.recordResult(errAway)
-		<-time.After(agent.DefaultInterval / 2)
+		time.Sleep(agent.DefaultInterval / 2)
 		synctest.Wait()
 		s.expect(t, "three periods without one", false, "placement is away")
 		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "no report has succeeded since") {
@@ -103,7 +103,7 @@ func TestHangingReportMakesAgentUnready(t *testing.T) {
 		s := newMonitorFixture()
 		defer s.close()
 		s.recordResult(nil)
-		<-time.After(4 * agent.DefaultInterval)
+		time.Sleep(4 * agent.DefaultInterval)
 		synctest.Wait()
 		s.expect(t, "a pass hangs", false, "has not finished")
 	})

@@ -22,7 +22,7 @@ func (r *slowReader) SetWriteDeadline(deadline time.Time) error {
 }
 
 func (r *slowReader) Write(p []byte) (int, error) {
-	<-time.After(responseTimeout * 2 / 5)
+	time.Sleep(responseTimeout * 2 / 5)
 	if !r.deadline.IsZero() && time.Now().After(r.deadline) {
 		return 0, os.ErrDeadlineExceeded
 	}

@@ -27,11 +27,11 @@ func TestRefusedStartsAreBoundedAndLastAnHour(t *testing.T) {
 			refused.add(fmt.Sprint("compute-", i))
 		}
 
-		<-time.After(refusalMemory - time.Second)
+		time.Sleep(refusalMemory - time.Second)
 		refused.add("compute-0")
 		wantSeries(maxRefusedHosts)
 
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		wantSeries(1)
 	})
 }

@@ -176,7 +176,7 @@ func captureStartupLog(t *testing.T, main func(context.Context, service.Invocati
 	missing := func(text string) bool { return !strings.Contains(unquoted(log.String()), text) }
 	limit := time.Now().Add(10 * time.Second)
 	for !refused && slices.ContainsFunc(said, missing) && time.Now().Before(limit) {
-		<-time.After(20 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 
 	if code := stop(); (code == 1) != refused {

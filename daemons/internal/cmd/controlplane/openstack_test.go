@@ -16,7 +16,7 @@ import (
 type slowTransport struct{}
 
 func (slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	<-time.After(15 * time.Second)
+	time.Sleep(15 * time.Second)
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, r.Context().Err()
 }
 

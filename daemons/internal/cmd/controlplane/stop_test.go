@@ -36,7 +36,7 @@ func TestStopLeavesTime(t *testing.T) {
 
 				serve := func(ctx context.Context) error {
 					<-ctx.Done()
-					<-time.After(tt.drain)
+					time.Sleep(tt.drain)
 					return nil
 				}
 

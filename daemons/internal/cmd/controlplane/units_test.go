@@ -31,13 +31,13 @@ func TestUnitsAreExportedAndSlowReadsAreSpacedOut(t *testing.T) {
 		for range 4 {
 			if err := m.countUnitsIfDue(t.Context(), func(context.Context) (*fleet.Overview, error) {
 				reads++
-				<-time.After(time.Second)
+				time.Sleep(time.Second)
 				return newOverview(), nil
 			}); err != nil {
 				t.Fatal(err)
 			}
 
-			<-time.After(healthInterval)
+			time.Sleep(healthInterval)
 		}
 	})
 
@@ -78,7 +78,7 @@ func TestCountThatTimesOutKeepsItsPauseAndItsError(t *testing.T) {
 			})
 		}
 
-		for due := time.Now().Add(maxUnitsPause); time.Now().Before(due); <-time.After(healthInterval) {
+		for due := time.Now().Add(maxUnitsPause); time.Now().Before(due); time.Sleep(healthInterval) {
 			if err := count(2 * fleetTimeout); !errors.Is(err, context.DeadlineExceeded) || reads != 1 {
 				t.Fatalf("during the pause: %v after %d reads, want a timeout after 1", err, reads)
 			}
@@ -93,7 +93,7 @@ func TestCountThatTimesOutKeepsItsPauseAndItsError(t *testing.T) {
 			wait  time.Duration
 			reads int
 		}{{lastPause, 3}, {0, 4}, {lastPause, 4}, {maxUnitsPause, 5}} {
-			<-time.After(step.wait)
+			time.Sleep(step.wait)
 			if err := count(2 * fleetTimeout); !errors.Is(err, context.DeadlineExceeded) || reads != step.reads {
 				t.Errorf("after a successful count: %v after %d reads, want a timeout after %d", err, reads, step.reads)
 			}

@@ -59,7 +59,7 @@ func checkInFleet(ctx context.Context, s *sharedOffers, hosts [][]store.Resource
 		if s.snapshot(resources) != nil {
 			served++
 		}
-		<-time.After(s.period / time.Duration(len(hosts)))
+		time.Sleep(s.period / time.Duration(len(hosts)))
 	}
 
 	return served
@@ -155,12 +155,12 @@ func TestListingExpiresHalfAPeriodAfterItsReadingBegan(t *testing.T) {
 			s.renew(t.Context(), resources)
 		}
 
-		<-time.After(19 * time.Second)
+		time.Sleep(19 * time.Second)
 		if s.snapshot(resources) == nil {
 			t.Error("the listing has expired after 29 s")
 		}
 
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		if s.snapshot(resources) != nil {
 			t.Error("the listing is valid after 30 s")
 		}
@@ -180,7 +180,7 @@ func TestFailedReadingEndsTheListingForAPeriod(t *testing.T) {
 				fail(lister)
 
 				for lister.requests.Store(0); lister.requests.Load() == 0; {
-					<-time.After(time.Second)
+					time.Sleep(time.Second)
 					s.renew(t.Context(), resources)
 				}
 
@@ -229,7 +229,7 @@ func TestOnlyOneCheckInWaitsForASlowReading(t *testing.T) {
 			s.renew(t.Context(), resources)
 		}
 
-		<-time.After(15 * time.Second)
+		time.Sleep(15 * time.Second)
 		lister.duration = 10 * time.Second
 
 		var served atomic.Int64

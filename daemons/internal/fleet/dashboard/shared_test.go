@@ -62,13 +62,13 @@ func TestViewersThatArriveTogetherShareOneReadingButNotTheirGaps(t *testing.T) {
 
 				gap := fleet.Gap{Source: strings.Repeat("x", i)}
 				o.Missing = append(o.Missing, gap)
-				<-time.After(time.Second)
+				time.Sleep(time.Second)
 				if len(o.Missing) != 1 || o.Missing[0] != gap {
 					t.Errorf("viewer %d has the gaps %v", i, o.Missing)
 				}
 			})
 
-			<-time.After(time.Millisecond)
+			time.Sleep(time.Millisecond)
 		}
 
 		viewers.Wait()
@@ -86,12 +86,12 @@ func TestViewerNeverGetsAReadingThatBeganBeforeItsRequest(t *testing.T) {
 		s := newSharedOverview(db.read)
 		var viewers sync.WaitGroup
 		viewers.Go(func() { checkFreeUnits(t, s, 0) })
-		<-time.After(readingTime / 10)
+		time.Sleep(readingTime / 10)
 		db.free.Store(1)
 
 		for range 7 {
 			viewers.Go(func() { checkFreeUnits(t, s, 1) })
-			<-time.After(readingTime / 10)
+			time.Sleep(readingTime / 10)
 		}
 
 		viewers.Wait()

@@ -151,7 +151,7 @@ func run(t *testing.T, program string, args ...string) string {
 
 // retry calls f until it succeeds. It returns the last error if ctx is done or patience runs out.
 func retry(ctx context.Context, f func() error) error {
-	for deadline := time.Now().Add(patience); ; <-time.After(500 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
 		if err := f(); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
 		}

@@ -81,7 +81,7 @@ func (f fault) run(t *testing.T, l *load) outage {
 		f.cluster.control(t, "start", f.node) // waits until a thawed Galera node has rejoined
 	}()
 
-	<-time.After(f.hold)
+	time.Sleep(f.hold)
 	l.waitForRecovery(t)
 	o.ended = time.Now()
 	return o

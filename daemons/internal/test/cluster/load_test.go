@@ -68,7 +68,7 @@ func (l *load) runGuest(c *compute) {
 	l.mu.Unlock()
 
 	if err == nil {
-		<-time.After(guestLifetime)
+		time.Sleep(guestLifetime)
 	}
 	c.destroy(c.t.Context(), g)
 }

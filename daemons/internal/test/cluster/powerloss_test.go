@@ -107,7 +107,7 @@ func checkPowerLoss(t *testing.T, c *cloud, db lockedDatabase) {
 	}
 
 	var counts []int
-	for ; len(bound) == 0; <-time.After(time.Second) {
+	for ; len(bound) == 0; time.Sleep(time.Second) {
 		counts = append(counts, countTransactions())
 	}
 

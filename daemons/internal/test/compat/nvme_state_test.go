@@ -46,7 +46,7 @@ func (s *nvmeSnapshot) setState(device string, state reconcile.DeviceState) erro
 func (s *nvmeSnapshot) cleanups() cyborg.DeviceCleanups {
 	moveTo := func(state reconcile.DeviceState) func(context.Context, string, string) error {
 		return func(_ context.Context, device, _ string) error {
-			<-time.After(time.Second) // change the state only after the agent has read the inventory
+			time.Sleep(time.Second) // change the state only after the agent has read the inventory
 			return s.setState(device, state)
 		}
 	}
@@ -90,7 +90,7 @@ func (s *nvmeSnapshot) runDriver(t *testing.T, dir string, host *simhost.Host) [
 		_, err := driver.Discover(ctx)
 		s.mu.Unlock()
 		testutil.Must(t, err)
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 	}
 
 	return driver.Drives()
@@ -118,7 +118,7 @@ func TestStoredNVMeStateOpensAndOnlyTheInterruptedEraseRuns(t *testing.T) {
 	testutil.Must(t, json.Unmarshal(content, &snapshot))
 
 	synctest.Test(t, func(t *testing.T) {
-		<-time.After(time.Hour) // the snapshot was taken in the first hour of simulated time
+		time.Sleep(time.Hour) // the snapshot was taken in the first hour of simulated time
 
 		dir, host, data := t.TempDir(), &simhost.Host{}, []byte("tenant data")
 		for i, d := range drives {

@@ -168,7 +168,7 @@ func (f *benchFleet) measureCycle(minWindow time.Duration) fleetCost {
 		cost.seconds += cost.rounds[i]
 	}
 
-	<-time.After(minWindow - time.Since(start))
+	time.Sleep(minWindow - time.Since(start))
 	cost.window = time.Since(start).Seconds()
 	cost.cpu = cpuSeconds(t, f.servicePIDs...) - cpuBefore
 	cost.placementCPU = cpuSeconds(t, f.placementPIDs...) - placementBefore

@@ -160,7 +160,7 @@ func (f *benchFleet) measureGrowth(database privateDatabase) (cost growthCost) {
 		pause = time.Second
 	}
 	idleBefore := cpuSeconds(f.t, f.servicePIDs...)
-	<-time.After(pause)
+	time.Sleep(pause)
 	cost.idleCores = (cpuSeconds(f.t, f.servicePIDs...) - idleBefore) / pause.Seconds()
 	f.t.Logf("measured: %+v", cost) // keeps the figures if a later step of this long run fails
 	return cost

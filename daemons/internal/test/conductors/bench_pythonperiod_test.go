@@ -62,7 +62,7 @@ func (c *contender) measurePeriods(t *testing.T, s *speed, servers []int) {
 	defer stop()
 
 	for range warmUpPeriods {
-		<-time.After(periodPause)
+		time.Sleep(periodPause)
 		testutil.Must(t, runPeriod())
 	}
 
@@ -70,7 +70,7 @@ func (c *contender) measurePeriods(t *testing.T, s *speed, servers []int) {
 	before := cpuSeconds(t, services...)
 
 	for range periodsPerCycle {
-		<-time.After(periodPause)
+		time.Sleep(periodPause)
 		start := time.Now()
 		testutil.Must(t, runPeriod())
 		seconds += time.Since(start).Seconds()

@@ -27,7 +27,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
-	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -106,7 +105,7 @@ func TestInteropOnePeriodRepairsWhatThePreviousReleaseRepairs(t *testing.T) {
 		d.apply(next)
 
 		if d.needsNewListing {
-			testutil.Must(t, backoff.Sleep(t.Context(), listingLifetime))
+			time.Sleep(listingLifetime)
 		}
 
 		damaged := old.describe()

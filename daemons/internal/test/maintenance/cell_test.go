@@ -165,7 +165,7 @@ func (c *cell) expectOneFailureAtMost() {
 // closeConnections closes the client's connections, and gives it time to notice.
 func (c *cell) closeConnections() {
 	c.relay.Cut()
-	<-time.After(300 * time.Millisecond)
+	time.Sleep(300 * time.Millisecond)
 }
 
 // cutAtResponse closes each open connection at its next response. net/http may send a repeatable call on every one of

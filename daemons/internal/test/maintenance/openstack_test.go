@@ -61,7 +61,7 @@ func serveOpenStack(w http.ResponseWriter, r *http.Request) {
 
 	id := c.currentID()
 	if id == "" {
-		<-time.After(200 * time.Millisecond) // the concurrent first calls each get a connection
+		time.Sleep(200 * time.Millisecond) // the concurrent first calls each get a connection
 	}
 
 	isImageContent := strings.HasSuffix(r.URL.Path, "/file") // the second request of a download

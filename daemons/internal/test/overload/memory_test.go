@@ -22,7 +22,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
-	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 const (
@@ -227,7 +226,8 @@ func beginList(t *testing.T, p *process) (response *http.Response) {
 
 		response.Body.Close()
 		delay, err := time.ParseDuration(response.Header.Get("Retry-After") + "s")
-		testutil.Must(t, errors.Join(err, backoff.Sleep(t.Context(), delay)))
+		testutil.Must(t, err)
+		time.Sleep(delay)
 		return false
 	})
 

@@ -37,7 +37,7 @@ func serveKeystone(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Subject-Token", "own")
 
 	if strings.HasPrefix(project, "slow") {
-		<-time.After(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 	}
 
 	if role == "invalid" {

@@ -110,7 +110,7 @@ func Simulate(t *testing.T, o Options, test func(*Cloud)) {
 	realTime := time.Now().Round(0)
 	synctest.Test(t, func(t *testing.T) {
 		if o.DatabaseURL != "" {
-			<-time.After(time.Until(realTime)) // starts the simulation at the server's time
+			time.Sleep(time.Until(realTime)) // starts the simulation at the server's time
 		}
 
 		c := newCloud(t, o)
@@ -266,7 +266,7 @@ func (c *Cloud) Exec(statements string, args ...any) {
 
 // Pass lets simulated time pass, and then waits until all work that is due has been done.
 func (*Cloud) Pass(d time.Duration) {
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 }
 

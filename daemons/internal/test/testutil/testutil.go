@@ -44,7 +44,7 @@ func Retry(tb testing.TB, limit time.Duration, try func() error) {
 		if time.Now().After(deadline) {
 			tb.Fatalf("after %s: %v", limit, err)
 		}
-		<-time.After(pause)
+		time.Sleep(pause)
 		pause = min(2*pause, 100*time.Millisecond)
 	}
 }

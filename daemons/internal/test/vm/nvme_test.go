@@ -98,7 +98,7 @@ func testFailingDrive(t *testing.T, m *machine) {
 // testSanitize erases simulated drives over NVMe/TCP, because QEMU does not emulate Sanitize. The cases are a
 // successful sanitize, a failed one, a detached namespace, and a timeout.
 func testSanitize(t *testing.T, m *machine) {
-	slow := sync.OnceFunc(func() { <-time.After(8 * time.Second) })
+	slow := sync.OnceFunc(func() { time.Sleep(8 * time.Second) })
 	for n, tt := range []struct {
 		drive   nvmesim.Config
 		timeout string

@@ -78,7 +78,7 @@ func (p *simulation) checkCertificates() {
 	p.loseStateDirectory()
 	p.recordedUses = nil
 	p.StartAgent()
-	passExactly(3 * time.Minute)
+	time.Sleep(3 * time.Minute)
 	p.checkCertificatesOfKnownServers()
 
 	p.StopAgent()

@@ -84,7 +84,7 @@ func (p *simulation) visitEmptyControlPlane() {
 	actual := p.takeBackup()
 	p.NovaAPI.SetFault(testcloud.Always(http.StatusNotFound))
 	p.restore(p.backups[0], true)
-	passExactly(time.Duration(p.random.IntN(300)) * time.Second)
+	time.Sleep(time.Duration(p.random.IntN(300)) * time.Second)
 	p.restore(actual, true)
 	p.NovaAPI.SetFault(nil)
 	p.EmptyControlPlanes++
@@ -142,7 +142,7 @@ func (p *simulation) followRecoveryProcedure() {
 	mayListFormerAddress := p.Moves > 0 || (p.hadDisaster && p.Renumberings > 0) || p.lastVacated != ""
 	if mayListFormerAddress && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
 		p.killAgent()
-		passExactly(2 * time.Minute) // leases expire
+		time.Sleep(2 * time.Minute) // leases expire
 		if out := p.Manage("host", "forget", hostname); out.Code != 0 {
 			p.complain(fmt.Sprintf("host forget: %+v", out))
 		}
@@ -150,7 +150,7 @@ func (p *simulation) followRecoveryProcedure() {
 	}
 
 	for range 3 {
-		passExactly(2 * time.Minute)
+		time.Sleep(2 * time.Minute)
 		p.identifyDrives()
 		if !p.followAdvice() {
 			break

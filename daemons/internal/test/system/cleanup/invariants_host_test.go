@@ -103,7 +103,7 @@ func (p *simulation) releaseVolumes() {
 // useStaleDev makes /dev stale for two minutes.
 func (p *simulation) useStaleDev() {
 	p.Drives.SetStaleDev(true)
-	passExactly(2 * time.Minute)
+	time.Sleep(2 * time.Minute)
 	p.Drives.SetStaleDev(false)
 	p.StaleDevs++
 }
@@ -118,7 +118,7 @@ func (p *simulation) writeWhileAgentIsDown() {
 
 	data := fmt.Append(nil, "written by rescue system ", p.OfflineWrites)
 	p.reboot(func() { p.Must(p.Drives.Write(address, data, 1024)) })
-	passExactly(4 * time.Minute)
+	time.Sleep(4 * time.Minute)
 
 	if state, kept := p.Provider(address).Device().State, p.Drives.Holds(address, data); state == reconcile.StateAvailable || !kept {
 		p.complain(fmt.Sprintf("%s was written while free: state %s, data kept: %t", address, state, kept))

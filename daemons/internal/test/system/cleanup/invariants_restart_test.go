@@ -47,7 +47,7 @@ func (p *simulation) renumber() {
 
 	p.Renumberings++
 	p.history = append(p.history, fmt.Sprint("renumbered ", moves, " until ", time.Now().UTC().Format(time.TimeOnly)))
-	passExactly(time.Duration(1+p.random.IntN(5)) * time.Second)
+	time.Sleep(time.Duration(1+p.random.IntN(5)) * time.Second)
 	p.startStoppedGuests()
 }
 

@@ -361,7 +361,7 @@ func (p *simulation) start() {
 	}
 
 	p.StartAgent()
-	passExactly(2 * time.Minute)
+	time.Sleep(2 * time.Minute)
 
 	if p.hasRepairs && p.oneIn(2) {
 		p.createGuest()
@@ -380,7 +380,7 @@ func (p *simulation) step() {
 		p.runRandomFailure()
 	}
 
-	passExactly(time.Duration(p.random.IntN(100)) * time.Second)
+	time.Sleep(time.Duration(p.random.IntN(100)) * time.Second)
 	p.checkInvariants(false)
 	p.noteOwners()
 
@@ -438,7 +438,7 @@ func (p *simulation) setPlacementDown(isDown bool) {
 // crashAgent kills the agent, either immediately or after a few more side effects, and starts a new agent.
 func (p *simulation) crashAgent(effects int) {
 	p.life.killAfter(effects)
-	passExactly(time.Duration(p.random.IntN(90)) * time.Second)
+	time.Sleep(time.Duration(p.random.IntN(90)) * time.Second)
 	p.killAgent()
 	p.StartAgent()
 	p.AgentsKilled++
@@ -455,7 +455,7 @@ func (p *simulation) crashConductor(points int) {
 		return nil
 	})
 
-	passExactly(time.Duration(p.random.IntN(90)) * time.Second)
+	time.Sleep(time.Duration(p.random.IntN(90)) * time.Second)
 	p.Conductor.Crash()
 	p.Conductor.Restart()
 	p.ConductorsKilled++
@@ -472,7 +472,7 @@ func (p *simulation) reboot(whileDown func()) {
 		g.running = false
 	}
 
-	passExactly(time.Duration(p.random.IntN(120)) * time.Second)
+	time.Sleep(time.Duration(p.random.IntN(120)) * time.Second)
 	p.StartAgent()
 	p.Reboots++
 }
@@ -482,12 +482,12 @@ func (p *simulation) recoverAll() {
 	p.releaseVolumes()
 	p.BusDown.Store(false)
 	p.setPlacementDown(false)
-	passExactly(3 * time.Minute)
+	time.Sleep(3 * time.Minute)
 	p.identifyDrives()
 
 	for len(p.guests) > 0 {
 		p.deleteGuest(p.guests[0], 0)
-		passExactly(time.Second)
+		time.Sleep(time.Second)
 	}
 
 	p.releaseVolumes()
@@ -503,13 +503,13 @@ func (p *simulation) recoverAll() {
 	}
 
 	for range 60 { // three hours
-		passExactly(3 * time.Minute)
+		time.Sleep(3 * time.Minute)
 		if settled() {
 			break
 		}
 	}
 
-	passExactly(2 * time.Minute)
+	time.Sleep(2 * time.Minute)
 }
 
 // checkInvariants reports violations. During an outage Placement may lag, but must never offer a dirty drive.

@@ -106,7 +106,7 @@ func TestIntegrationKilled(t *testing.T) {
 		victims := [][]string{{agentcmd.Program}, {conductorcmd.Program}, {agentcmd.Program, conductorcmd.Program}}[random.IntN(3)]
 		c.kill(agentcmd.Program) // the restart begins the erase at once
 		c.start(agentcmd.Program)
-		<-time.After(time.Duration(random.IntN(2500)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(2500)) * time.Millisecond)
 
 		for _, name := range victims {
 			c.kill(name)

@@ -43,11 +43,11 @@ func BenchmarkAgentErases64Drives(b *testing.B) {
 		return fmt.Errorf("%d drives are being erased: %s", cleaning, p.logs[agentcmd.Program])
 	})
 
-	<-time.After(20 * time.Second) // skip the inspections
+	time.Sleep(20 * time.Second) // skip the inspections
 
 	for b.Loop() {
 		before := p.cpu(b, agentcmd.Program)
-		<-time.After(time64)
+		time.Sleep(time64)
 		b.ReportMetric(100*(p.cpu(b, agentcmd.Program)-before).Seconds()/time64.Seconds(), "%core")
 	}
 }

@@ -40,7 +40,7 @@ func (w *world) rebootWith(moves map[string]string, whileOff func()) {
 	w.Must(w.Drives.Move(moves))
 	whileOff()
 	w.StartAgent()
-	passExactly(time.Second)
+	time.Sleep(time.Second)
 }
 
 func (w *world) wantOwnDrive(s *testcloud.Server, address string) {
@@ -187,7 +187,7 @@ func TestUpgradeReturnsADriveThatHadMovedBefore(t *testing.T) {
 		w.rebootWith(map[string]string{slotOne: slotTwo, slotTwo: slotThree}, func() {})
 		w.settle(10 * time.Minute)
 		w.Must(w.Store.Upgrade(w.Context(), "")) // no service restarts
-		passExactly(61 * time.Second)
+		time.Sleep(61 * time.Second)
 		w.wantOwnDrive(first, slotTwo)
 		w.wantOwnDrive(second, slotThree)
 		w.wantErasedAfterDelete(second, slotThree)

@@ -6,10 +6,8 @@ import (
 )
 
 // pass lets simulated time pass, plus one nanosecond so that a poll that is due at the same instant finishes first.
-func pass(d time.Duration) { passExactly(d + time.Nanosecond) }
-
-// passExactly lets simulated time pass. The caller's next action may race with a poll, which the seeded runs want.
-func passExactly(d time.Duration) { <-time.After(d) }
+// The seeded runs call [time.Sleep] instead, because they want their next action to race with a poll.
+func pass(d time.Duration) { time.Sleep(d + time.Nanosecond) }
 
 // settle lets the services run for d of simulated time. With -short, it returns after a minute in which no service has
 // logged anything, or after three minutes. Each minute includes one of the agent's periodic scans. If the duration
@@ -45,7 +43,7 @@ func (w *world) delayNextReport(err error) {
 
 	const pause = 4 * time.Minute
 	if time.Until(time.Unix(w.idleUntil.Load(), 0)) > pause+2*time.Minute {
-		passExactly(pause)
+		time.Sleep(pause)
 	}
 }
 

@@ -419,7 +419,7 @@ func TestTransitionsAreObserved(t *testing.T) {
 			var b strings.Builder
 			manager.WriteInFlight(&b)
 			working <- b.String()
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 		}
 
 		w.report(reportedMdev(1))

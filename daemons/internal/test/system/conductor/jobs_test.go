@@ -90,7 +90,7 @@ func TestProgrammingRunsAfterReply(t *testing.T) {
 		"all programmed":       {func(int32, context.Context) (bool, error) { return true, nil }, []arq.State{arq.Bound, arq.Bound, arq.Initial}, 2},
 		"the driver could not": {func(int32, context.Context) (bool, error) { return false, nil }, []arq.State{arq.BindFailed, arq.BindFailed, arq.Initial}, 0},
 		"out of time": {func(int32, context.Context) (bool, error) {
-			<-time.After(61 * time.Second)
+			time.Sleep(61 * time.Second)
 			return false, context.DeadlineExceeded
 		}, []arq.State{arq.BindFailed, arq.BindFailed, arq.Initial}, 1},
 	} {

@@ -273,7 +273,7 @@ func TestSlowOrFailingCountKeepsItsGauges(t *testing.T) {
 			}
 		}
 
-		check("slow", func() error { <-time.After(time.Minute); return nil }, false)
+		check("slow", func() error { time.Sleep(time.Minute); return nil }, false)
 		check("failing", func() error { return errors.New("gone") }, true)
 		check("recovered", func() error { return nil }, false)
 		if failed, recovered := c.Log.Count("periodic job failed"), c.Log.Count("periodic job recovered"); failed != 1 || recovered != 1 {
@@ -290,7 +290,7 @@ func TestSlowCountOfRowsIsSpacedOutAndLeavesTheConductorReady(t *testing.T) {
 		c.Conductor.SetDatabaseFault(func(at store.Point) error {
 			if at.Op == "Counts" && at.Stage == store.StageBegin {
 				counts.Add(1)
-				<-time.After(20 * time.Second)
+				time.Sleep(20 * time.Second)
 			}
 			return nil
 		})
@@ -317,7 +317,7 @@ func TestPauseAfterASlowCountDoesNotHideAFailureOfTheHistory(t *testing.T) {
 			}
 
 			if isCount := reads.Add(1)%2 == 1; isCount { // a run reads them for the count, and again to update the history
-				<-time.After(4 * time.Second)
+				time.Sleep(4 * time.Second)
 				return nil
 			}
 

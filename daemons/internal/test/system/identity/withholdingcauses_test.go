@@ -124,7 +124,7 @@ func TestRefusalOfTheStoreIsShown(t *testing.T) {
 		})
 
 		b.NovaAPI.SetFault(func(*http.Request) int { // the gate asks Nova just before it allows the erase
-			<-time.After(time.Millisecond) // a report that is still running would store the handle again
+			time.Sleep(time.Millisecond) // a report that is still running would store the handle again
 			removeHandles()
 			return 0
 		})

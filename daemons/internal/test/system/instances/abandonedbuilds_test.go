@@ -219,7 +219,7 @@ func TestParallelRecreationsAllFindAHandle(t *testing.T) {
 		}
 
 		c.NovaAPI.SetFault(func(*http.Request) int {
-			<-time.After(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
 			return 0
 		})
 

@@ -62,7 +62,7 @@ func restoreOpenDevice(ctx context.Context, cfg vfio.Config, owner string, group
 	}
 	closeDevice()
 	for len(second.Owners()) > 0 {
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 	fmt.Println("blocked, withheld, restored")
 	return nil
