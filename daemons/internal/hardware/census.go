@@ -12,9 +12,6 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// FactCensus is the kind of host fact that an agent saves as a [Census] and reads as a [CensusResult].
-const FactCensus = "census"
-
 // Census identifies every function on a host's bus. The agent sends it when it starts and when it has changed, before
 // anything else uses a stored address. The conductor compares it with the host's [Register].
 type Census struct {

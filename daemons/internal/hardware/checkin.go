@@ -1,9 +1,5 @@
 package hardware
 
-// FactCheckIn is the kind of host fact that reads a [CheckIn]. Reading it records that the host's agent is alive, and that its
-// last inspection still applies.
-const FactCheckIn = "check_in"
-
 // CheckIn is the conductor's answer to an agent that asks whether its host needs a report.
 type CheckIn struct {
 	// Digest covers the rows and the resource providers that a report of the host reads.

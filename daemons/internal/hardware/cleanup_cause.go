@@ -2,9 +2,6 @@ package hardware
 
 import "time"
 
-// FactCleanupCause is the kind of host fact that an agent saves as a [CleanupCause].
-const FactCleanupCause = "cleanup_cause"
-
 // CleanupCause tells the conductor whether a card that needs a cleanup may hold a tenant's data.
 type CleanupCause struct {
 	Device string `json:"device_uuid"`

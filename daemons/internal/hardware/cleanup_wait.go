@@ -1,8 +1,5 @@
 package hardware
 
-// FactCleanupWait is the kind of host fact that an agent saves as a [CleanupWait].
-const FactCleanupWait = "cleanup_wait"
-
 // CleanupWait tells the conductor why the cleanup of a device stays blocked on its host.
 type CleanupWait struct {
 	Device string `json:"device_uuid"`

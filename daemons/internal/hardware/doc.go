@@ -63,5 +63,5 @@
 //   - mdev: the room for mediated devices, and their removal.
 //   - machine: the machines that use one host name.
 //   - repair: declaring, replacing and retiring hardware.
-//   - cleanup, checkin, address: other values that agents and conductors exchange.
+//   - cleanup, checkin, address, facts: other values that agents and conductors exchange.
 package hardware

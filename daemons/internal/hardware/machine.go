@@ -13,11 +13,6 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// FactMachine is the kind of host fact that an agent reads to ask whether a host name is its own. The answer is a [RefusedError]
-// for a refused machine, false for the name of another host, and otherwise true. Older conductors do not support it, so they cannot
-// end a refusal.
-const FactMachine = "machine"
-
 // Board is what the firmware says about a mainboard. An empty field is unreadable. Many boards can have equal values, so
 // only a difference is evidence by itself.
 type Board struct {

@@ -7,9 +7,6 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// FactSets is the kind of host fact that reads "true" if the conductor keeps the members of a set together.
-const FactSets = "sets"
-
 // ListOwnFunctions returns the sorted addresses without which a device is incomplete: the members of a set, and the
 // control path of any other device.
 func ListOwnFunctions(d *reconcile.Device) []Address {

@@ -32,9 +32,9 @@ func (t *tx) saveCleanupFailure(ctx context.Context, d cleanupDevice, failure st
 	return t.saveEraseWait(ctx, d.UUID, "", makeStorable(failure), isAllowed)
 }
 
-// saveCleanupWait stores the reason why an agent cannot begin a cleanup. An interrupted cleanup whose lease has expired
+// SaveCleanupWait stores the reason why an agent cannot begin a cleanup. An interrupted cleanup whose lease has expired
 // becomes pending first, because only a pending one can wait.
-func (s *Store) saveCleanupWait(ctx context.Context, _ string, wait hardware.CleanupWait) error {
+func (s *Store) SaveCleanupWait(ctx context.Context, _ string, wait hardware.CleanupWait) error {
 	if err := s.ExpireCleanup(ctx, wait.Device); err != nil {
 		return err
 	}

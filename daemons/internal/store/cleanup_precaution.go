@@ -16,8 +16,8 @@ import (
 // isPrecaution is the SQL condition that the attach handle h has that time.
 const isPrecaution = "COALESCE(h.updated_at < '1971-01-01', FALSE)"
 
-// saveCleanupCause starts or ends a precaution. A cleanup that is pending for another reason never becomes one.
-func (s *Store) saveCleanupCause(ctx context.Context, _ string, cause hardware.CleanupCause) error {
+// SaveCleanupCause starts or ends a precaution. A cleanup that is pending for another reason never becomes one.
+func (s *Store) SaveCleanupCause(ctx context.Context, _ string, cause hardware.CleanupCause) error {
 	return s.withCleanupDevice(ctx, "SaveCleanupCause", cause.Device, "", func(t *tx, d cleanupDevice) error {
 		if !cause.IsPrecaution {
 			return t.endPrecaution(ctx, d.ID)

@@ -2,73 +2,54 @@ package store
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-var _ cyborg.HostFactStore = (*Store)(nil)
-
-// SaveHostFact implements [cyborg.HostFactStore].
-func (s *Store) SaveHostFact(ctx context.Context, host, kind, value string) error {
-	switch kind {
-	case cyborg.FactTopology:
-		return saveFact(ctx, host, value, s.SaveTopology)
-	case cyborg.FactInspection:
-		return saveFact(ctx, host, value, s.SaveInspection)
-	case hardware.FactCensus:
-		return saveFact(ctx, host, value, s.SaveCensus)
-	case hardware.FactCleanupWait:
-		return saveFact(ctx, host, value, s.saveCleanupWait)
-	case hardware.FactCleanupCause:
-		return saveFact(ctx, host, value, s.saveCleanupCause)
-	}
-
-	return fmt.Errorf("save host fact %q: %w", kind, errors.ErrUnsupported)
+// ReadTopology returns the stored PCI topology of a host.
+func (s *Store) ReadTopology(ctx context.Context, host string) (pci.Topology, error) {
+	return readFact(ctx, s, func(t *tx) (pci.Topology, error) {
+		topology, _, err := t.readTopology(ctx, host)
+		return topology, err
+	})
 }
 
-func saveFact[T any](ctx context.Context, host, value string, save func(context.Context, string, T) error) error {
-	var fact T
-	if err := json.Unmarshal([]byte(value), &fact); err != nil {
-		return &cyborg.InvalidArgumentError{Method: cyborg.NameHostFact + ".save", Argument: "value", Reason: "is invalid: " + err.Error()}
-	}
-	return save(ctx, host, fact)
+// ReadCensusResult returns the outcome of a host's last census.
+func (s *Store) ReadCensusResult(ctx context.Context, host string) (hardware.CensusResult, error) {
+	return readFact(ctx, s, func(t *tx) (hardware.CensusResult, error) { return t.readCensusResult(ctx, host) })
 }
 
-// HostFact implements [cyborg.HostFactStore].
-func (s *Store) HostFact(ctx context.Context, host, kind string) (string, error) {
-	var fact any
-	err := s.read(ctx, "HostFact", func(t *tx) (err error) {
-		switch kind {
-		case cyborg.FactTopology:
-			fact, _, err = t.readTopology(ctx, host)
-		case cyborg.FactCleanup:
-			fact = true
-		case hardware.FactCensus:
-			fact, err = t.readCensusResult(ctx, host)
-		case hardware.FactSets:
-			fact, err = t.hasExtensions(ctx) // a bind of a set locks the host's topology
-		case cyborg.FactHandles:
-			fact, err = t.readHandleStatus(ctx, host)
-		default:
-			err = fmt.Errorf("read host fact %q: %w", kind, errors.ErrUnsupported)
-		}
+// ReadHandleStatus returns the holders of a host's attach handles, and the reasons why they are not free.
+func (s *Store) ReadHandleStatus(ctx context.Context, host string) ([]cyborg.HandleStatus, error) {
+	return readFact(ctx, s, func(t *tx) ([]cyborg.HandleStatus, error) { return t.readHandleStatus(ctx, host) })
+}
 
+// EnforcesCleanup reports whether a host's devices of any type can be withheld until their cleanup. That needs no extension
+// table, so it holds whenever the database answers.
+func (s *Store) EnforcesCleanup(ctx context.Context, _ string) (bool, error) {
+	return readFact(ctx, s, func(*tx) (bool, error) { return true, nil })
+}
+
+// KeepsSetsTogether reports whether the members of a host's sets are bound together. That needs the extension tables, because
+// a bind of a set locks the host's topology.
+func (s *Store) KeepsSetsTogether(ctx context.Context, _ string) (bool, error) {
+	return readFact(ctx, s, func(t *tx) (bool, error) { return t.hasExtensions(ctx) })
+}
+
+// readFact reads a host fact in one transaction.
+func readFact[T any](ctx context.Context, s *Store, read func(*tx) (T, error)) (fact T, err error) {
+	err = s.read(ctx, "HostFact", func(t *tx) error {
+		fact, err = read(t)
 		return err
 	})
-	if err != nil {
-		return "", err
-	}
 
-	value, err := json.Marshal(fact)
-	return string(value), err
+	return fact, err
 }
 
 func (t *tx) readHandleStatus(ctx context.Context, host string) ([]cyborg.HandleStatus, error) {

@@ -1,18 +1,12 @@
 package controlplane
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/control/hosts"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -33,7 +27,9 @@ func (p *Plane) addConductor() error {
 
 	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Teardown.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
-	dispatcher, err := cyborg.Local(gatedStore{renamingStore{p.store, p}, p.gate, p.hosts}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
+
+	calls := agentCalls{Store: p.store, hostFacts: p.listHostFacts(), gate: p.gate, hosts: p.hosts}
+	dispatcher, err := cyborg.Local(calls).Dispatcher(p.registry, p.deps.Hooks.Methods...)
 	if err != nil {
 		return err
 	}
@@ -103,74 +99,3 @@ func (p *Plane) addRPCServer() error {
 
 // Serving returns a channel that is closed when the conductor first accepts calls.
 func (p *Plane) Serving() <-chan struct{} { return p.serving }
-
-// gatedStore wraps the store for calls from agents. It refuses to begin an erase while the drive's last instance may
-// still need the data. It also answers check-ins, which need Placement.
-type gatedStore struct {
-	Store
-	gate  *instances.Gate
-	hosts *hosts.Monitor
-}
-
-// HostFact implements [cyborg.HostFactStore].
-func (s gatedStore) HostFact(ctx context.Context, host, kind string) (string, error) {
-	sender, err := cyborgrpc.ReadSender(ctx)
-	if err != nil {
-		return "", err
-	}
-
-	if kind == hardware.FactMachine {
-		isOwn, err := s.hosts.CheckName(ctx, sender, host)
-		return strconv.FormatBool(isOwn), err
-	}
-	if kind != hardware.FactCheckIn {
-		return s.Store.HostFact(ctx, host, kind)
-	}
-
-	answer, err := s.hosts.CheckIn(ctx, host, sender)
-	if err != nil {
-		return "", err
-	}
-
-	text, err := json.Marshal(answer)
-	return string(text), err
-}
-
-// BeginCleanup implements [cyborg.CleanupKeeper].
-func (s gatedStore) BeginCleanup(ctx context.Context, device, attempt string) error {
-	return s.BeginCleanupAfter(ctx, device, attempt, nil)
-}
-
-// BeginCleanupAfter implements [cyborg.OwnerChecker].
-func (s gatedStore) BeginCleanupAfter(ctx context.Context, device, attempt string, owners []cyborg.DataOwner) error {
-	if err := s.gate.Check(ctx, device, attempt, owners); err != nil {
-		return err
-	}
-
-	if err := s.noteCleanup(ctx, device); err != nil {
-		return err
-	}
-
-	err := s.Store.BeginCleanup(ctx, device, attempt)
-	if refusal, isRefused := errors.AsType[*cyborg.CleanupError](err); isRefused {
-		s.gate.NoteRefusal(ctx, refusal)
-	}
-
-	return err
-}
-
-// FinishCleanup implements [cyborg.CleanupKeeper].
-func (s gatedStore) FinishCleanup(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, reason string) error {
-	if err := s.noteCleanup(ctx, device); err != nil { // an older conductor may have begun it
-		return err
-	}
-	return s.Store.FinishCleanup(ctx, device, attempt, outcome, reason)
-}
-
-func (s gatedStore) noteCleanup(ctx context.Context, device string) error {
-	sender, err := cyborgrpc.ReadSender(ctx)
-	if err != nil {
-		return err
-	}
-	return s.hosts.NoteCleanup(ctx, sender, device)
-}

@@ -6,5 +6,5 @@
 //	plane, err := controlplane.New(controlplane.Dependencies{Config: cfg, Store: db, OpenStack: cloud, Bus: bus, Conductor: true})
 //	err = errors.Join(plane.Run(ctx), plane.Close(context.WithoutCancel(ctx)))
 //
-// The table in jobs.go lists every periodic job.
+// The table in jobs.go lists every periodic job, and the one in hostfacts.go every host fact. The file agentcalls.go applies the erase gate.
 package controlplane

@@ -18,7 +18,6 @@ type Store interface {
 	cyborg.Store
 	cyborg.CleanupKeeper
 	cyborg.DriveRecordStore
-	cyborg.HostFactStore
 }
 
 // Hooks holds optional wrappers for parts. Tests use them to inject faults, or to check that a broken mechanism is

@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -47,7 +46,7 @@ func restoreRefusesConflict(t *testing.T, target Target) {
 	blocking := f.bindInstance(other, ds[1])
 	f.wantRestoreRefused(instance, "held by instance "+other)
 
-	handles, err := cyborg.Local(f.Store).HostFact.Handles(f.ctx, f.host)
+	handles, err := f.ReadHandleStatus(f.ctx, f.host)
 	f.ok(err)
 	if handles[0].Held || !strings.Contains(handles[0].Conflict, other) {
 		t.Errorf("first handle = %+v, want it free but in conflict with %s", handles[0], other)
@@ -141,13 +140,6 @@ func bindPrefersOwnGroup(t *testing.T, target Target) {
 	f.bindInstance(uuid.NewString(), d)
 	f.wantConflict(d)
 
-	facts := cyborg.Local(f.Store).HostFact
-	if err := facts.Save(f.ctx, f.host, cyborg.FactTopology, `[{"functions": ["x"]}]`); !errors.As(err, new(*cyborg.InvalidArgumentError)) {
-		t.Errorf("invalid topology: %v", err)
-	}
-	if err := facts.Save(f.ctx, f.host, "later", "1"); !cyborg.IsHostFactsUnsupported(err) {
-		t.Errorf("unknown kind: %v", err)
-	}
 	f.ok(f.RenameHost(f.ctx, f.host, f.host+"-new"))
 	f.wantConflict(d)
 }

@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -51,10 +50,8 @@ func onlyWaitForGuestRedatesCard(t *testing.T, target Target) {
 		{Device: d.UUID, Reason: "refused", IsRefusal: true},
 		{Device: d.UUID, Reason: "defined", HasGuest: true},
 	} {
-		fact, err := json.Marshal(wait)
-		f.ok(err)
+		f.ok(f.SaveCleanupWait(f.ctx, f.host, wait))
 
-		f.ok(f.SaveHostFact(f.ctx, f.host, hardware.FactCleanupWait, string(fact)))
 		got := f.drives()[0]
 		if got.WaitReason != wait.Reason {
 			t.Errorf("got the reason %q, want %q", got.WaitReason, wait.Reason)

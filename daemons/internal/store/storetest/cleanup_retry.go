@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"encoding/json"
 	"sync"
 	"testing"
 
@@ -31,9 +30,7 @@ func (f *fixture) insertCardWithVF() (card, vf reconcile.Device) {
 
 func (f *fixture) saveCause(d reconcile.Device, isPrecaution bool) {
 	f.Helper()
-	fact, err := json.Marshal(hardware.CleanupCause{Device: d.UUID, IsPrecaution: isPrecaution})
-	f.ok(err)
-	f.ok(f.SaveHostFact(f.ctx, f.host, hardware.FactCleanupCause, string(fact)))
+	f.ok(f.SaveCleanupCause(f.ctx, f.host, hardware.CleanupCause{Device: d.UUID, IsPrecaution: isPrecaution}))
 }
 
 func (f *fixture) wantBlockedByCard(vf reconcile.Device) {
