@@ -170,8 +170,7 @@ func (r *rig) runLoad(m *rpc.Method[echoArgs, string], fault func()) *outcome {
 
 	for i := range calls {
 		wg.Go(func() {
-			timer := time.NewTimer(time.Duration(i) * 1500 * time.Millisecond / time.Duration(calls))
-			<-timer.C
+			time.Sleep(time.Duration(i) * 1500 * time.Millisecond / time.Duration(calls))
 			if i == calls/3 {
 				close(started)
 			}

@@ -312,9 +312,7 @@ func labServer(t *testing.T, tr *amqp.Transport, topic string) *rpc.Server {
 	labNothing.Handle(plain, func(context.Context, noArgs) (rpc.Null, error) { return rpc.Null{}, nil })
 
 	labSlow.Handle(plain, func(ctx context.Context, a secondsArgs) (string, error) {
-		timer := time.NewTimer(time.Duration(a.Seconds * float64(time.Second)))
-		defer timer.Stop()
-		<-timer.C
+		time.Sleep(time.Duration(a.Seconds * float64(time.Second)))
 		return "slept", nil
 	})
 
