@@ -298,3 +298,15 @@ func (r *changesRun) dictLike(op string) (any, error, bool) {
 
 	return nil, nil, false
 }
+
+// flaggedFields returns the names of the fields whose own changed flag is set.
+func (v View) flaggedFields() []string {
+	var mask fieldSet
+	for i := range v.c.fields {
+		if *v.state(&v.c.fields[i])&stateChanged != 0 {
+			mask.add(i)
+		}
+	}
+
+	return v.c.namesOf(mask)
+}

@@ -193,18 +193,6 @@ func (v View) Delete(name string) error {
 // object, it includes "objects" if any member has changes.
 func (v View) Changes() []string { return v.c.namesOf(v.c.changedFields(v.st)) }
 
-// flaggedFields returns the names of the fields whose own changed flag is set.
-func (v View) flaggedFields() []string {
-	var mask fieldSet
-	for i := range v.c.fields {
-		if *v.state(&v.c.fields[i])&stateChanged != 0 {
-			mask.add(i)
-		}
-	}
-
-	return v.c.namesOf(mask)
-}
-
 // Reset clears the changed flags of the named fields, or of all fields if no names are given. If recursive is true,
 // Reset first descends into each of these fields that has changes and resets its nested objects. As in Python, a
 // recursive reset fails if a changed field is unset.

@@ -50,10 +50,10 @@ func TestChangesOfADeviceAreAuditedWithTheUser(t *testing.T) {
 	w.must(t, 201, "POST", "/v2/attributes", `{"deployable_id": 1, "key": "rack", "value": "7"}`, admin...)
 	w.must(t, 204, "DELETE", "/v2/attributes/35c00f2a-8877-4932-89f4-b3445d1a293a", "", admin...)
 
-	entries, err := w.store.AuditLog(t.Context())
+	entries, err := w.store.SearchAuditLog(t.Context(), store.AuditFilter{})
 	want := []string{"device disable ", "attribute create rack=7", "attribute delete rc=FPGA"}
 	if len(entries) != len(want) {
-		t.Fatalf("AuditLog() = %+v, %v, want %q", entries, err, want)
+		t.Fatalf("SearchAuditLog() = %+v, %v, want %q", entries, err, want)
 	}
 
 	for i, e := range entries {
@@ -81,9 +81,9 @@ func TestProgrammingIsAuditedUnlessItIsRefused(t *testing.T) {
 	programmer.err = errors.New("no answer")
 	w.must(t, 500, "PATCH", path, body, "X-Auth-Token", "admin")
 
-	entries, err := w.store.AuditLog(t.Context())
+	entries, err := w.store.SearchAuditLog(t.Context(), store.AuditFilter{})
 	if len(entries) != 2 {
-		t.Fatalf("AuditLog() = %+v, %v, want the success and the failure", entries, err)
+		t.Fatalf("SearchAuditLog() = %+v, %v, want the success and the failure", entries, err)
 	}
 	if e := entries[0]; e.Action != "deployable program" || e.Subject != recordedDevice || e.Detail != "image "+image {
 		t.Errorf("the first entry is %+v, want the device and the image", e)

@@ -41,9 +41,7 @@ const (
 	CodeOperation        Code = "operation"
 	CodeOperationUnknown Code = "operation_unknown"
 	CodeWithdrawn        Code = "withdrawn"
-	CodeWithheld         Code = "withheld"
 	CodeGuest            Code = "guest_without_arq"
-	CodeLeaked           Code = "handle_leaked"
 )
 
 // The problems of hosts and cards. [ListKinds] gives their meanings.

@@ -69,7 +69,7 @@ var kinds = []Kind{
 
 	// The problems that make builds fail.
 	{
-		Code:      "agent_cap_too_low",
+		Code:      CodeAgentCap,
 		Severity:  SeverityCritical,
 		IsOfCloud: true,
 		Meaning:   "a conductor has `[upgrade_levels] agent = 1.0`, so it binds no NVMe drive and no card with a cleanup command",

@@ -146,18 +146,13 @@ func (t *tx) appendOptionalAudit(ctx context.Context, entries ...AuditEntry) err
 	return nil
 }
 
-// AuditLog returns all audit entries, oldest first. It returns [ErrNoExtensions] without the extension tables.
-func (s *Store) AuditLog(ctx context.Context) ([]AuditEntry, error) {
-	return s.SearchAuditLog(ctx, AuditFilter{})
-}
-
 // AuditFilter selects audit entries. The zero value selects all.
 type AuditFilter struct {
 	Host  string // the entries about this host and its current or former devices
 	Since time.Time
 }
 
-// SearchAuditLog is like [Store.AuditLog] for the entries that match a filter.
+// SearchAuditLog returns the audit entries that match a filter, oldest first. It returns [ErrNoExtensions] without the extension tables.
 func (s *Store) SearchAuditLog(ctx context.Context, f AuditFilter) ([]AuditEntry, error) {
 	query := selectAuditEntries + " WHERE TRUE"
 	var args []any

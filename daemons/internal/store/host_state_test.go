@@ -141,7 +141,7 @@ func testVersion2KeepsFeaturesAndUpgrades(t *testing.T, url string) {
 	h.must(h.RecordReport(ctx, "cn1", store.ReportSummary{}))
 	h.wantReportCost()
 	missing, _ = h.MissingFeatures(ctx)
-	if log, err := h.AuditLog(ctx); len(log) != 1 || len(missing) > 0 {
+	if log, err := h.SearchAuditLog(ctx, store.AuditFilter{}); len(log) != 1 || len(missing) > 0 {
 		t.Errorf("after the upgrade: audit log %v, missing %v, %v", log, missing, err)
 	}
 }

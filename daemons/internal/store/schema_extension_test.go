@@ -43,9 +43,9 @@ func TestIntegrationRunningStoreNoticesNewExtensionTables(t *testing.T) {
 			}
 		}
 
-		log, err := running.AuditLog(t.Context())
+		log, err := running.SearchAuditLog(t.Context(), store.AuditFilter{})
 		if err != nil || len(log) != 1 {
-			t.Errorf("%s: AuditLog() = %+v, %v, want one entry", engine, log, err)
+			t.Errorf("%s: SearchAuditLog() = %+v, %v, want one entry", engine, log, err)
 			continue
 		}
 		if log[0].Detail != entry.Detail {

@@ -151,7 +151,7 @@ func TestServicesWorkWhileUpgradeWaitsForAnOpenTransactionIntegration(t *testing
 				serve := func() {
 					holder.keepAlive()
 					g.startBind(g.addDevice(g.host, "GPU", 1, 1).Deployables[0], "")
-					testutil.Must(t, errOf(g.store.AuditLog(t.Context())))
+					testutil.Must(t, errOf(g.store.SearchAuditLog(t.Context(), store.AuditFilter{})))
 				}
 
 				if table := c.tables[g.store.Engine()]; table != "" {

@@ -44,7 +44,7 @@ func testResolvedARQs(t *testing.T, target Target) {
 		audit := store.AuditEntry{ID: uuid.NewString(), Action: "arq release", Subject: q.UUID}
 		_, err := f.DeleteOfInstance(f.ctx, q.UUID, instance, &audit)
 
-		log, logErr := f.AuditLog(f.ctx)
+		log, logErr := f.SearchAuditLog(f.ctx, store.AuditFilter{})
 		f.ok(logErr)
 
 		audited := slices.ContainsFunc(log, func(e store.AuditEntry) bool { return e.ID == audit.ID })

@@ -13,6 +13,7 @@ import (
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
@@ -393,7 +394,7 @@ func TestHandOverSaysWhetherItChangedAnythingAndIsAuditedOnce(t *testing.T) {
 			}
 		}
 
-		entries, err := b.Store.AuditLog(b.Context())
+		entries, err := b.Store.SearchAuditLog(b.Context(), store.AuditFilter{})
 		b.Must(err)
 		if len(entries) != 1 {
 			b.Fatalf("the audit log has %+v, want one entry", entries)

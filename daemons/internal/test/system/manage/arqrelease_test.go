@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
@@ -36,7 +37,7 @@ func TestARQReleaseNeedsEvidenceOrForce(t *testing.T) {
 		c.Pass(time.Second) // orders the entries of the audit log
 		c.run("arq release --force "+healthy.UUID, 0, "released")
 
-		log, err := c.Store.AuditLog(c.Context())
+		log, err := c.Store.SearchAuditLog(c.Context(), store.AuditFilter{})
 		c.Must(err)
 		if len(log) != 2 {
 			c.Fatalf("audit log = %+v, want two entries", log)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/scene"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
@@ -82,8 +83,8 @@ func TestFailedEvacuationIsRestoredWhateverAllocationsRemain(t *testing.T) {
 					s.Errorf("the drive is not reserved: %+v", got)
 				}
 
-				if log, err := s.Store.AuditLog(s.Context()); err != nil || len(log) != 2 {
-					s.Errorf("AuditLog() = %v, %v; want 2 entries", log, err)
+				if log, err := s.Store.SearchAuditLog(s.Context(), store.AuditFilter{}); err != nil || len(log) != 2 {
+					s.Errorf("SearchAuditLog() = %v, %v; want 2 entries", log, err)
 				}
 				s.WantListing(scene.ListingAllowed)
 				s.WantErased(s.Target)
