@@ -15,6 +15,7 @@ import (
 
 // boardInfo is the vendor_board_info of a drive.
 type boardInfo struct {
+	// Serial must stay the first field: the database finds a drive on other hosts by an index of the start of this JSON.
 	Serial   string `json:"serial"`
 	Firmware string `json:"firmware"`
 	// Withdrawn is stored in the device row, so that it survives even if the conductor does not support drive records.

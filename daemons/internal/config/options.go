@@ -35,6 +35,7 @@ func Options(f Facts) []Option {
 		inert(serviceUserOptions()),
 		upgradeLevelOptions(),
 		operationsOptions(),
+		glanceOptions(),
 		inertOptions(),
 		foreignOptions(),
 	)

@@ -65,6 +65,34 @@ func adapterOptions(name, serviceType string) []Option {
 
 // authTokenOptions declares the API's token validation options. The agent and conductor read them only if an
 // auth_section refers to this section.
+func glanceOptions() []Option {
+	return group("glance", []Option{
+		{Name: "cafile", Deprecated: []Name{{Group: "ssl", Option: "ca_file"}}, Help: "CA bundle"},
+		{Name: "certfile", Deprecated: []Name{{Group: "ssl", Option: "cert_file"}}, Help: "client certificate"},
+		{Name: "collect_timing", Kind: Bool, Default: false, Inert: true},
+		{Name: "connect_retries", Kind: Int, Inert: true},
+		{Name: "connect_retry_delay", Kind: Float, Inert: true},
+		{Name: "endpoint_override", Help: "fixed base URL, skips the catalog (version discovery still happens)"},
+		{Name: "insecure", Kind: Bool, Default: false, Deprecated: []Name{{Option: "api_insecure"}}, Help: "skip TLS verification"},
+		{Name: "keyfile", Deprecated: []Name{{Group: "ssl", Option: "key_file"}}, Help: "client key"},
+		{Name: "max_version", Inert: true, Help: "accepted and ignored"},
+		{Name: "min_version", Inert: true, Help: "accepted and ignored"},
+		{Name: "num_retries", Kind: Int, Default: 0, Inert: true, Help: "extra attempts for image download (min 0)"},
+		{Name: "region_name", Help: "catalog region"},
+		{Name: "retriable_status_codes", Kind: List, Inert: true},
+		{Name: "service_name", Inert: true, Help: "catalog name"},
+		{Name: "service_type", Default: "image", Inert: true, Help: "catalog type"},
+		{Name: "split_loggers", Kind: Bool, Default: false, Inert: true},
+		{Name: "status_code_retries", Kind: Int, Inert: true},
+		{Name: "status_code_retry_delay", Kind: Float, Inert: true},
+		{Name: "timeout", Kind: Float, Inert: true, Help: "request timeout in seconds"},
+		{Name: "tls_ciphers", Inert: true},
+		{Name: "tls_min_version", Choices: []string{"1.2", "1.3"}, Inert: true},
+		{Name: "valid_interfaces", Kind: List, Default: []string{"internal", "public"}, Help: "preferred interfaces in order"},
+		{Name: "version", Inert: true, Help: "accepted and ignored"},
+	})
+}
+
 func authTokenOptions() []Option {
 	return group("keystone_authtoken", append(markCritical(pluginOptions()), []Option{
 		{Name: "auth_section", Decides: true, Help: "take auth options from another section"},

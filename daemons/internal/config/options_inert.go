@@ -8,7 +8,6 @@ func inertOptions() []Option {
 	return slices.Concat(
 		cacheOptions(),
 		privsepOptions(),
-		glanceOptions(),
 		concurrencyOptions(),
 		metricsOptions(),
 		tracingOptions(),
@@ -67,34 +66,6 @@ func privsepOptions() []Option {
 		{Name: "logger_name", Default: "oslo_privsep.daemon", Inert: true, Help: "logger"},
 		{Name: "thread_pool_size", Kind: Int, Default: 2, Min: new(1.0), Inert: true, Help: "helper threads"},
 		{Name: "user", Inert: true, Help: "user of the privsep helper"},
-	})
-}
-
-func glanceOptions() []Option {
-	return group("glance", []Option{
-		{Name: "cafile", Deprecated: []Name{{Group: "ssl", Option: "ca_file"}}, Help: "CA bundle"},
-		{Name: "certfile", Deprecated: []Name{{Group: "ssl", Option: "cert_file"}}, Help: "client certificate"},
-		{Name: "collect_timing", Kind: Bool, Default: false, Inert: true},
-		{Name: "connect_retries", Kind: Int, Inert: true},
-		{Name: "connect_retry_delay", Kind: Float, Inert: true},
-		{Name: "endpoint_override", Help: "fixed base URL, skips the catalog (version discovery still happens)"},
-		{Name: "insecure", Kind: Bool, Default: false, Deprecated: []Name{{Option: "api_insecure"}}, Help: "skip TLS verification"},
-		{Name: "keyfile", Deprecated: []Name{{Group: "ssl", Option: "key_file"}}, Help: "client key"},
-		{Name: "max_version", Inert: true, Help: "accepted and ignored"},
-		{Name: "min_version", Inert: true, Help: "accepted and ignored"},
-		{Name: "num_retries", Kind: Int, Default: 0, Inert: true, Help: "extra attempts for image download (min 0)"},
-		{Name: "region_name", Help: "catalog region"},
-		{Name: "retriable_status_codes", Kind: List, Inert: true},
-		{Name: "service_name", Inert: true, Help: "catalog name"},
-		{Name: "service_type", Default: "image", Inert: true, Help: "catalog type"},
-		{Name: "split_loggers", Kind: Bool, Default: false, Inert: true},
-		{Name: "status_code_retries", Kind: Int, Inert: true},
-		{Name: "status_code_retry_delay", Kind: Float, Inert: true},
-		{Name: "timeout", Kind: Float, Inert: true, Help: "request timeout in seconds"},
-		{Name: "tls_ciphers", Inert: true},
-		{Name: "tls_min_version", Choices: []string{"1.2", "1.3"}, Inert: true},
-		{Name: "valid_interfaces", Kind: List, Default: []string{"internal", "public"}, Help: "preferred interfaces in order"},
-		{Name: "version", Inert: true, Help: "accepted and ignored"},
 	})
 }
 

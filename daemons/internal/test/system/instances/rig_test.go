@@ -37,7 +37,7 @@ func (c cloud) report(devices, units int) {
 	c.Must(c.host.Report(slices.Repeat([]testcloud.Card{{Units: units}}, devices)...))
 }
 
-// bindOrpha binds an ARQ to the first device, for a new server that has no allocation and is unknown to Nova.
+// bindOrphan binds an ARQ to the first device, for a new server that has no allocation and is unknown to Nova.
 func (c cloud) bindOrphan() *testcloud.Server {
 	s := c.NewServer()
 	s.StoreBinding(c.host.Card(0), testcloud.Project, arq.PinNone)
