@@ -76,7 +76,12 @@ func (r *Rule) isVendorOnly() bool {
 
 // matchesWholeVendor reports whether the rule matches all devices of one vendor, or all devices of every vendor.
 func (r *Rule) matchesWholeVendor() bool {
-	return r.product == "" && r.devname == "" && r.vgpuType == 0 && r.address.matchesAll()
+	return !r.namesDevices() && r.address.matchesAll()
+}
+
+// namesDevices reports whether the rule restricts anything but the vendor and the address.
+func (r *Rule) namesDevices() bool {
+	return r.product != "" || r.devname != "" || r.vgpuType != 0
 }
 
 // matches reports whether d satisfies all properties of the rule. With withParent, the exact address of a physical

@@ -11,18 +11,29 @@ import (
 	"github.com/go-cyborg/cyborg/internal/spelling"
 )
 
-// entryKeys lists the valid keys of an entry. novaKeys lists the keys that only Nova's device_spec accepts. Both are
-// read-only.
-var (
-	entryKeys = []string{
-		keyAddress, keyCleanupCommand, keyCleanupTimeout, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass,
-		keySet, keySetSize, keyTraits, keyVendor, keyVGPUType,
+// describeEntryKeys returns the valid keys of an entry, each with a description of its values.
+func describeEntryKeys() map[string]string {
+	const hexadecimalID = `a string with a hexadecimal id from 0 to ffff, or "*"`
+
+	return map[string]string{
+		keyAddress:         `a string [[[domain:]bus:]slot][.function], or an object of regular expressions`,
+		keyCleanupCommand:  `a list of an absolute path and its arguments, such as ["/usr/local/sbin/scrub-gpu", "--full"]`,
+		keyCleanupTimeout:  fmt.Sprintf("a number of seconds from 1 to %d", maxCleanupTimeout),
+		keyDevname:         "the name of a network interface",
+		keyManaged:         "true or false (Nova's yes/no and on/off are not accepted here)",
+		keyPhysicalNetwork: "a string or null",
+		keyProduct:         hexadecimalID,
+		keyResourceClass:   "a string",
+		keySet:             `"card", "switch", "numa", "host" or "label:NAME", with a name of letters, digits and the characters _.-`,
+		keySetSize:         fmt.Sprintf("the number of functions in each set, from %d to %d", minSetSize, maxSetSize),
+		keyTraits:          "a string of comma-separated names, or a list of strings",
+		keyVendor:          hexadecimalID,
+		keyVGPUType:        "the positive number in the function's nvidia/current_vgpu_type",
 	}
-	novaKeys = []string{
-		"device_type", "live_migratable", "numa_policy", "one_time_use",
-		"remote_managed", "trusted",
-	}
-)
+}
+
+// novaKeys lists the keys that only Nova's device_spec accepts. It is read-only.
+var novaKeys = []string{"device_type", "live_migratable", "numa_policy", "one_time_use", "remote_managed", "trusted"}
 
 // message describes the violation and how to fix it.
 func (v Violation) message(entry map[string]any) string {
@@ -30,7 +41,7 @@ func (v Violation) message(entry map[string]any) string {
 	switch v.Keyword {
 	case "additionalProperties":
 		object, _ := value.(map[string]any)
-		allowed := entryKeys
+		allowed := slices.Sorted(maps.Keys(describeEntryKeys()))
 		if v.Pointer != "" {
 			allowed = fieldNames[:]
 		}
@@ -51,38 +62,12 @@ func (v Violation) message(entry map[string]any) string {
 
 // allowedValues describes the valid values of the offending member.
 func (v Violation) allowedValues() string {
-	switch v.Pointer {
-	case "/" + keyVendor, "/" + keyProduct:
-		return `a string with a hexadecimal id from 0 to ffff, or "*"`
-	case "/" + keyAddress:
-		return `a string [[[domain:]bus:]slot][.function], or an object of regular expressions`
-	case "/" + keyDevname:
-		return "the name of a network interface"
-	case "/" + keyPhysicalNetwork:
-		return "a string or null"
-	case "/" + keyResourceClass:
-		return "a string"
-	case "/" + keyTraits:
-		return "a string of comma-separated names, or a list of strings"
-	case "/" + keyVGPUType:
-		return "the positive number in the function's nvidia/current_vgpu_type"
-	case "/" + keySet:
-		return `"card", "switch", "numa", "host" or "label:NAME", with a name of letters, digits and the characters _.-`
-	case "/" + keySetSize:
-		return fmt.Sprintf("the number of functions in each set, from %d to %d", minSetSize, maxSetSize)
-	case "/" + keyCleanupCommand:
-		return `a list of an absolute path and its arguments, such as ["/usr/local/sbin/scrub-gpu", "--full"]`
-	case "/" + keyCleanupTimeout:
-		return fmt.Sprintf("a number of seconds from 1 to %d", maxCleanupTimeout)
-	case "/" + keyManaged:
-		return "true or false (Nova's yes/no and on/off are not accepted here)"
-	}
-
 	if strings.HasPrefix(v.Pointer, "/"+keyAddress+"/") {
 		return "a string with a regular expression"
 	}
 
-	return ""
+	key := strings.TrimPrefix(v.Pointer, "/")
+	return describeEntryKeys()[key]
 }
 
 // describeUnknownKeys lists the keys of object that are not allowed, with hints for Nova-only keys and likely typos.

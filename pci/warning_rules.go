@@ -20,8 +20,7 @@ func (c Class) isChipset() bool {
 // checkBreadth warns of a rule that selects more than cards. total is the number of the host's functions.
 func (r *Rule) checkBreadth(selected []*Device, total int) []Warning {
 	namesFunction := len(selected) == 1 && r.address.restrictsFunction()
-	namesDevices := r.product != "" || r.devname != "" || r.vgpuType != 0 || namesFunction
-	if len(selected) == 0 || namesDevices {
+	if len(selected) == 0 || r.namesDevices() || namesFunction {
 		return nil
 	}
 

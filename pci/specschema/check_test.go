@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -109,17 +110,20 @@ func TestSchemaMatchesVectors(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	const addedKeys = `  "resource_class": {"type": "string"},
-  "traits": {"type": ["string", "array"]},
-  "vgpu_type": {"type": ["string", "integer"]},
-  "set": {"type": "string", "pattern": "^(?:card|switch|numa|host|label:[A-Za-z0-9_.-]+)$"},
-  "set_size": {"type": "integer", "minimum": 2, "maximum": 256},
-  "cleanup_command": {"type": "array"},
-  "cleanup_timeout": {"type": "integer", "minimum": 1, "maximum": 3600},
-`
+	reference := decode(t, string(want))
+	embedded := decode(t, string(got))
 
-	const addedConstraint = ` "dependentRequired": {"set": ["set_size"], "set_size": ["set"]},` + "\n"
-	if diff := cmp.Diff(string(want), strings.NewReplacer(addedKeys, "", addedConstraint, "").Replace(string(got))); diff != "" {
+	referenceKeys := reference["properties"].(map[string]any)
+	isAddedKey := func(key string, _ any) bool { return referenceKeys[key] == nil }
+	maps.DeleteFunc(embedded["properties"].(map[string]any), isAddedKey)
+
+	dependencies := embedded["dependentRequired"].(map[string]any)
+	maps.DeleteFunc(dependencies, isAddedKey)
+	if len(dependencies) == 0 {
+		delete(embedded, "dependentRequired")
+	}
+
+	if diff := cmp.Diff(reference, embedded); diff != "" {
 		t.Errorf("schema (-vectors +embedded):\n%s", diff)
 	}
 }
