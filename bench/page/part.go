@@ -124,3 +124,45 @@ func (p *part) link() string {
 	words := regexp.MustCompile(`[^\w -]`).ReplaceAllString(strings.ToLower(heading), "")
 	return fmt.Sprintf("[%s](#%s)", p.name, strings.ReplaceAll(words, " ", "-"))
 }
+
+// machineName returns the number and model of the processors, as in "2 × AMD EPYC".
+func (p *part) machineName() string {
+	processors, _, _ := strings.Cut(p.machine, ",")
+	return strings.NewReplacer("(R)", "", "(TM)", "", " Processor", "").Replace(processors)
+}
+
+// findRows returns the rows of all tables that have both columns. A row holds its cells by column.
+func (p *part) findRows(first, second string) []map[string]string {
+	var rows []map[string]string
+	var header []string
+	for line := range strings.Lines(p.body) {
+		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+
+		switch {
+		case !strings.HasPrefix(line, "|"):
+			header = nil
+		case header == nil:
+			header = cells
+		case len(cells) != len(header): // the line below the header
+		case slices.Contains(header, first) && slices.Contains(header, second):
+			row := map[string]string{}
+			for i, column := range header {
+				row[column] = cells[i]
+			}
+			rows = append(rows, row)
+		}
+	}
+
+	return rows
+}
+
+// findPart returns nil if the part has no result.
+func findPart(parts []*part, name string) *part {
+	for _, p := range parts {
+		if p.name == name {
+			return p
+		}
+	}
+
+	return nil
+}
