@@ -19,6 +19,9 @@ import (
 // CleanupDir is the part of the state directory that holds the records of cleaned cards.
 const CleanupDir = "cleanup"
 
+// networksFile is the file in the state directory that lists the devices with a physical network.
+const networksFile = "physical-networks"
+
 // Assembly holds the inputs of [Daemon.Assemble].
 type Assembly struct {
 	Config    *config.Config
@@ -96,7 +99,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = reportsNUMANodes(a.Config)
 	c.PCI = host.PCI
-	c.NetworksFile = a.Options.StateFile("physical-networks")
+	c.NetworksFile = a.Options.StateFile(networksFile)
 	c.Sysfs = d.Sysfs
 	c.StateDir = filepath.Join(a.Options.StateDir, CleanupDir)
 

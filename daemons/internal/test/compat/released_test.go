@@ -41,6 +41,7 @@ var checkers = map[string]func(*testing.T, *corrections){
 	"cloud":         checkStoredCloud,
 	"libraries":     checkLibraryFiles,
 	"values":        checkValues,
+	"documents":     checkDocuments,
 }
 
 const releasesDir = "testdata/releases"

@@ -1,0 +1,248 @@
+package compat_test
+
+import (
+	"cmp"
+	"go/ast"
+	"go/constant"
+	"go/types"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// withStoredWords lists the directories that store or send plain strings, such as the kinds of facts, the markers in columns
+// and the names of files. No type tells these from other strings, so every constant that matches storedWord is pinned.
+var withStoredWords = []string{
+	"arq", "daemons/agent", "daemons/internal/cmd/agent", "daemons/internal/cyborgrpc", "daemons/internal/drivers",
+	"daemons/internal/fleet/erasure", "daemons/internal/hardware", "daemons/internal/hostrecord", "daemons/internal/store",
+	"internal/drivestate", "internal/erasepolicy", "internal/placeholder", "internal/recordingfile", "internal/roster", "nvme/pool",
+}
+
+// storedWord matches a name of one or two words, but not a message or an SQL statement.
+var storedWord = regexp.MustCompile(`^[\w.:@/-]+( [a-z-]*)?$`)
+
+// storedFile matches the name of a document's file, which is pinned in any package.
+var storedFile = regexp.MustCompile(`^\S+\.jsonl?$`)
+
+// describeDocuments returns the keys of every type that has a JSON tag, is passed to encoding/json, or is part of such a type.
+// It adds the constants of those types, and the stored words.
+func describeDocuments(packages []checkedPackage) declarations {
+	w := documentWalk{found: declarations{}, isEncoded: map[string]bool{}}
+
+	for _, p := range packages {
+		for _, file := range p.files {
+			w.addFile(p, file)
+		}
+	}
+
+	delete(w.isEncoded, "daemons/internal/remedy.Condition") // these sentences are only printed, and may be reworded
+	for _, p := range packages {
+		w.addConstants(p)
+	}
+
+	for name, entries := range w.found {
+		slices.Sort(entries)
+		w.found[name] = slices.Compact(entries)
+	}
+
+	return w.found
+}
+
+type documentWalk struct {
+	found     declarations
+	isEncoded map[string]bool // by the name of a type
+}
+
+// addFile finds the documents in a file. The keys of an unnamed or local type belong to the declaration that contains it.
+func (w documentWalk) addFile(p checkedPackage, file *ast.File) {
+	ast.Inspect(file, func(node ast.Node) bool {
+		var name string
+		switch declaration := node.(type) {
+		case *ast.TypeSpec:
+			name = declaration.Name.Name
+		case *ast.FuncDecl:
+			name = declaration.Name.Name
+		case *ast.ValueSpec:
+			name = declaration.Names[0].Name
+		default:
+			return true
+		}
+
+		w.addDeclaration(p, qualify(p.Package, name), node)
+		return false
+	})
+}
+
+func (w documentWalk) addDeclaration(p checkedPackage, owner string, declaration ast.Node) {
+	ast.Inspect(declaration, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.StructType:
+			if slices.ContainsFunc(node.Fields.List, hasJSONTag) {
+				w.addValue(owner, "", p.info.TypeOf(node))
+				return false
+			}
+		case *ast.CallExpr:
+			if value := findEncodedArgument(p.info, node); value != nil {
+				w.addValue(owner, "", p.info.TypeOf(value))
+			}
+		}
+
+		return true
+	})
+}
+
+func hasJSONTag(field *ast.Field) bool {
+	return field.Tag != nil && strings.Contains(field.Tag.Value, `json:"`)
+}
+
+// findEncodedArgument returns the value that a call of encoding/json encodes or decodes, or nil for any other call.
+func findEncodedArgument(info *types.Info, call *ast.CallExpr) ast.Expr {
+	selector, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok {
+		return nil
+	}
+
+	function, ok := info.Uses[selector.Sel].(*types.Func)
+	if !ok {
+		return nil
+	}
+
+	switch function.FullName() {
+	case "encoding/json.Marshal", "encoding/json.MarshalIndent", "(*encoding/json.Encoder).Encode", "(*encoding/json.Decoder).Decode":
+		return call.Args[0]
+	case "encoding/json.Unmarshal":
+		return call.Args[1]
+	}
+
+	return nil
+}
+
+// addValue adds the keys within a value, and returns its form in JSON. prefix is the path to the value within owner.
+func (w documentWalk) addValue(owner, prefix string, value types.Type) (form string) {
+	switch value := types.Unalias(value).(type) {
+	case *types.Named:
+		return w.addNamed(owner, prefix, value)
+	case *types.Struct:
+		w.addFields(owner, prefix, value)
+		return "object"
+	case *types.Pointer:
+		return w.addValue(owner, prefix, value.Elem())
+	case *types.Slice:
+		return "list of " + w.addValue(owner, prefix, value.Elem())
+	case *types.Array:
+		return "array of " + w.addValue(owner, prefix, value.Elem())
+	case *types.Map:
+		return "map of " + w.addValue(owner, prefix, value.Key()) + " to " + w.addValue(owner, prefix, value.Elem())
+	case *types.Basic:
+		return types.Typ[value.Kind()].Name() // one name for byte and uint8
+	}
+
+	return "any"
+}
+
+func (w documentWalk) addNamed(owner, prefix string, value *types.Named) (form string) {
+	declared := value.Obj()
+	if declared.Pkg() == nil { // the type error
+		return "any"
+	}
+
+	name := qualify(declared.Pkg(), declared.Name())
+	if declared.Pkg().Path() == "time" {
+		return name
+	}
+
+	if hasOwnEncoding(value) { // the source of its methods shows its keys
+		return "custom"
+	}
+
+	isLocal := declared.Parent() != declared.Pkg().Scope()
+	if isLocal {
+		name = owner + "." + declared.Name()
+	} else {
+		owner, prefix = name, ""
+	}
+
+	_, isStruct := value.Underlying().(*types.Struct)
+	if isStruct && w.isEncoded[name] {
+		return "object"
+	}
+
+	w.isEncoded[name] = true
+	return w.addValue(owner, prefix, value.Origin().Underlying())
+}
+
+func hasOwnEncoding(value *types.Named) bool {
+	methods := types.NewMethodSet(types.NewPointer(value))
+	return methods.Lookup(nil, "MarshalJSON") != nil || methods.Lookup(nil, "MarshalText") != nil
+}
+
+// addFields adds an entry such as "disputed,omitempty (bool)" for each key. The options are part of it, because some
+// documents are hashed.
+func (w documentWalk) addFields(owner, prefix string, fields *types.Struct) {
+	for i := range fields.NumFields() {
+		field := fields.Field(i)
+		tag := reflect.StructTag(fields.Tag(i)).Get("json")
+		key, _, _ := strings.Cut(tag, ",")
+		options := strings.TrimPrefix(tag, key)
+
+		embedded := findEmbeddedStruct(field)
+		if embedded != nil && key == "" {
+			w.addFields(owner, prefix, embedded)
+			continue
+		}
+
+		isVisible := field.Exported() || embedded != nil
+		if !isVisible || tag == "-" {
+			continue
+		}
+
+		path := prefix + cmp.Or(key, field.Name())
+		form := w.addValue(owner, path+".", field.Type())
+		w.found[owner] = append(w.found[owner], path+options+" ("+form+")")
+	}
+}
+
+// findEmbeddedStruct returns nil unless a field embeds a struct or a pointer to one.
+func findEmbeddedStruct(field *types.Var) *types.Struct {
+	if !field.Embedded() {
+		return nil
+	}
+
+	value := field.Type()
+	if pointer, ok := value.(*types.Pointer); ok {
+		value = pointer.Elem()
+	}
+
+	embedded, _ := value.Underlying().(*types.Struct)
+	return embedded
+}
+
+func (w documentWalk) addConstants(p checkedPackage) {
+	stored := storedFile
+	if isWithin(p.Path(), withStoredWords) {
+		stored = storedWord
+	}
+
+	for _, name := range p.Scope().Names() {
+		declared, ok := p.Scope().Lookup(name).(*types.Const)
+		if !ok {
+			continue
+		}
+
+		value := declared.Val()
+		isStoredWord := value.Kind() == constant.String && stored.MatchString(constant.StringVal(value))
+
+		named, isNamed := types.Unalias(declared.Type()).(*types.Named)
+		hasEncodedType := isNamed && w.isEncoded[qualify(named.Obj().Pkg(), named.Obj().Name())]
+
+		if isStoredWord || hasEncodedType {
+			w.found[qualify(p.Package, name)] = []string{value.ExactString()}
+		}
+	}
+}
+
+// qualify returns a name such as nvme/pool.Record.
+func qualify(p *types.Package, name string) string {
+	return strings.TrimPrefix(p.Path(), module+"/") + "." + name
+}
