@@ -17,7 +17,8 @@ func Classes() []*ovo.Class {
 // is immutable and safe for concurrent use.
 func NewRegistry() (*ovo.Registry, error) { return ovo.NewRegistry(Namespace(), Classes()...) }
 
-// sharedClasses returns the classes that have not changed since 17.0.0.
+// sharedClasses returns the classes that have not changed since 17.0.0. Both catalogues use these declarations and
+// their Go types, so a change here would also change [Release17].
 func sharedClasses() []*ovo.Class {
 	return []*ovo.Class{
 		attributeClass(), controlpathIDClass(), deployableClass(), deviceClass(), deviceProfileClass(),

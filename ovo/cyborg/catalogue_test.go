@@ -23,32 +23,65 @@ var update = flag.Bool("update", false, "write the fingerprint map of the curren
 func TestFingerprints(t *testing.T) {
 	t.Parallel()
 
-	for name, registry := range map[string]func() (*ovo.Registry, error){
-		"release17": cyborg.NewRelease17,
-		"current":   cyborg.NewRegistry,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+	requireUnchangedRelease17(t)
+	current := registry(t)
 
-			r, err := registry()
-			if err != nil {
-				t.Fatal(err)
+	if *update {
+		raw, err := json.MarshalIndent(current.Fingerprints(), "", "  ")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if err := os.WriteFile("testdata/fingerprints/current.json", append(raw, '\n'), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	ovotest.Fingerprints(t, current, loadFingerprints(t, "current"))
+	if t.Failed() {
+		t.Log("Once the history is right, run: go test ./ovo/cyborg -run Fingerprints -update")
+	}
+}
+
+// sharedClassAdvice repeats the manual's advice.
+const sharedClassAdvice = `The classes of Cyborg 17 follow upstream, and importers use their Go types with NewRelease17.
+Undo the change, and put the new fact into a host fact or a new class.
+Do not edit release17.json or Release17Versions, and do not give Release17 a copy of the type.
+See docs/library/indirection.md#change-one-of-cyborgs-classes.`
+
+// requireUnchangedRelease17 returns the catalogue of Cyborg 17. If one of its classes has changed, it ends the test before
+// ovotest can advise a new version or fingerprint.
+func requireUnchangedRelease17(t *testing.T) *ovo.Registry {
+	t.Helper()
+
+	r, err := cyborg.NewRelease17()
+	if err != nil {
+		t.Fatalf("NewRelease17: %v\n%s", err, sharedClassAdvice)
+	}
+
+	if diff := cmp.Diff(loadFingerprints(t, "release17"), r.Fingerprints()); diff != "" {
+		t.Fatalf("a class of Cyborg 17 has changed (-Python +Go):\n%s%s", diff, sharedClassAdvice)
+	}
+
+	return r
+}
+
+// Importers pass these Go types to both catalogues. No check of exported names notices if one of them refuses a type.
+func TestBothCataloguesAcceptTheSharedTypes(t *testing.T) {
+	t.Parallel()
+
+	shared := []ovo.Object{
+		&cyborg.AttachHandle{}, &cyborg.Attribute{}, &cyborg.ControlpathID{}, &cyborg.Deployable{}, &cyborg.Device{},
+		&cyborg.DeviceProfile{}, &cyborg.DriverAttachHandle{}, &cyborg.DriverAttribute{}, &cyborg.DriverControlPathID{},
+		&cyborg.DriverDeployable{}, &cyborg.DriverDevice{},
+	}
+
+	for catalogue, r := range map[string]*ovo.Registry{"release17": requireUnchangedRelease17(t), "current": registry(t)} {
+		for _, o := range shared {
+			if _, err := r.Append(nil, o); err != nil {
+				t.Errorf("the catalogue %s refuses %T: %v\n%s", catalogue, o, err, sharedClassAdvice)
 			}
-
-			got := r.Fingerprints()
-			file := filepath.Join("testdata", "fingerprints", name+".json")
-			if *update && name == "current" {
-				raw, err := json.MarshalIndent(got, "", "  ")
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := os.WriteFile(file, append(raw, '\n'), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-
-			ovotest.Fingerprints(t, r, loadFingerprints(t, name))
-		})
+		}
 	}
 }
 
@@ -73,12 +106,16 @@ func loadFingerprints(t *testing.T, name string) map[string]string {
 // children's current versions.
 func TestContract(t *testing.T) {
 	t.Parallel()
+
+	requireUnchangedRelease17(t)
 	ovotest.Check(t, registry(t), loadFingerprints(t, "current"), boundARQ(map[string]any{"bus": "25"}))
 }
 
 // TestTestClassesStayOutOfTheBaseline checks that a class registered by a test does not affect other registries.
 func TestTestClassesStayOutOfTheBaseline(t *testing.T) {
 	t.Parallel()
+
+	requireUnchangedRelease17(t)
 
 	type onlyHere struct{ cyborg.Object }
 	extended, err := ovo.NewRegistry(cyborg.Namespace(), append(cyborg.Classes(), ovo.NewClass[onlyHere]("OnlyHere", ovo.History{ovo.V("1.0")}))...)
@@ -118,10 +155,7 @@ func TestContractsMoveWithVersions(t *testing.T) {
 func TestRelease17Versions(t *testing.T) {
 	t.Parallel()
 
-	r, err := cyborg.NewRelease17()
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := requireUnchangedRelease17(t)
 
 	want := ovo.Manifest{}
 	for _, name := range r.Names() {

@@ -28,26 +28,26 @@ type recordedVersion struct {
 	RejectedTypes []string `json:"rejected_types"`
 }
 
-// TestOlderVersionsMatchRecordedFields converts every class to each of its versions. The fields that are sent and the
+// TestOlderVersionsMatchRecordedFields converts every class of Cyborg 17 to each of its versions there. The fields that are sent and the
 // device types that are rejected must match a recording of Cyborg 17.0.0.
 func TestOlderVersionsMatchRecordedFields(t *testing.T) {
 	t.Parallel()
 
+	release17 := requireUnchangedRelease17(t)
 	recordings := loadRecordedClasses(t)
-	release17, err := cyborg.NewRelease17()
-	if err != nil {
-		t.Fatal(err)
+
+	// Python can record only its own versions. TestContract walks the later ones.
+	for _, name := range release17.Names() {
+		for _, entry := range release17.Highest(name).Definition().History {
+			if _, ok := recordings[name].Versions[entry.Version()]; !ok {
+				t.Errorf("%s %s has no recording in testdata/backlevel", name, entry.Version())
+			}
+		}
 	}
 
 	for catalogue, r := range map[string]*ovo.Registry{"current": registry(t), "release17": release17} {
 		for _, name := range r.Names() {
-			class, recorded := r.Highest(name), recordings[name]
-			for _, entry := range class.Definition().History {
-				if _, ok := recorded.Versions[entry.Version()]; !ok && entry.Version() != class.Version() {
-					t.Errorf("%s: %s %s has no recording in testdata/backlevel", catalogue, name, entry.Version())
-				}
-			}
-
+			recorded := recordings[name]
 			for version, want := range recorded.Versions {
 				t.Run(catalogue+"/"+name+"/"+version, func(t *testing.T) {
 					t.Parallel()
