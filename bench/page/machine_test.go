@@ -29,8 +29,8 @@ func TestFiguresNameTheMachineOfTheirOwnResult(t *testing.T) {
 	t.Parallel()
 
 	for hardware, name := range map[string]string{
-		"2 × AMD EPYC": "2 × AMD EPYC",
-		"4 × Intel(R) Xeon(R) Processor @ 2.00GHz": "4 × Intel Xeon @ 2.00GHz",
+		"2 × AMD EPYC": "2 cores of AMD EPYC",
+		"4 × Intel(R) Xeon(R) Processor @ 2.00GHz": "4 cores of Intel Xeon @ 2.00GHz",
 	} {
 		files, err := assemble(os.DirFS(".."), fstest.MapFS{
 			"agents.txt": newResult(agentsResult, hardware),
@@ -43,9 +43,9 @@ func TestFiguresNameTheMachineOfTheirOwnResult(t *testing.T) {
 		for _, want := range []string{
 			"| cores | 1.3 | – | – | [agents](#agents) | " + name + " |",
 			"## Agents\n\nMeasured on " + name + ".",
-			"## Growth\n\nMeasured on 8 × Other.",
+			"## Growth\n\nMeasured on 8 cores of Other.",
 			"| [agents](#agents) | " + name + " | 5 ms | 1,000 | 1.1 |",
-			"| [growth](#growth) | 8 × Other | 10 to 11 ms | 10,000 | 2 to 3 |",
+			"| [growth](#growth) | 8 cores of Other | 10 to 11 ms | 10,000 | 2 to 3 |",
 		} {
 			if !strings.Contains(files["benchmarks.md"], want) {
 				t.Errorf("the page lacks %q", want)

@@ -125,10 +125,10 @@ func (p *part) link() string {
 	return fmt.Sprintf("[%s](#%s)", p.name, strings.ReplaceAll(words, " ", "-"))
 }
 
-// machineName returns the number and model of the processors, as in "2 × AMD EPYC".
+// machineName returns the number and model of the processors, as in "2 cores of AMD EPYC".
 func (p *part) machineName() string {
 	processors, _, _ := strings.Cut(p.machine, ",")
-	return strings.NewReplacer("(R)", "", "(TM)", "", " Processor", "").Replace(processors)
+	return strings.NewReplacer(" × ", " cores of ", "(R)", "", "(TM)", "", " Processor", "").Replace(processors)
 }
 
 // findRows returns the rows of all tables that have both columns. A row holds its cells by column.
