@@ -108,6 +108,9 @@ func (r Record) Link() Link {
 	return newLink(r.Previous, r.PreviousLine)
 }
 
+// resultRestart is the result of a record that is no erase; see [Record.LostLine].
+const resultRestart = "restart"
+
 // sealRestart returns the restart that takes the place of the record's predecessor. Earlier releases read it as a failed
 // attempt that is older than all others.
 func (r Record) sealRestart() ([]byte, error) {
@@ -115,7 +118,7 @@ func (r Record) sealRestart() ([]byte, error) {
 		LostLine:   r.PreviousLine,
 		LostRecord: r.Previous,
 		Host:       r.Host,
-		Record:     nvme.Record{Version: 1, Serial: r.Serial, Model: r.Model, Address: r.Address, Result: "restart"},
+		Record:     nvme.Record{Version: 1, Serial: r.Serial, Model: r.Model, Address: r.Address, Result: resultRestart},
 	}.Seal(nil)
 }
 

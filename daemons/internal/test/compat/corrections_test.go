@@ -88,14 +88,20 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 
 	c.kinds[kind] = true
 
+	advice := "Keep it working: leave an old name as an alias, and put a new method in a new interface. If the old behaviour was wrong"
+	if kind == "documents" {
+		advice = "Restore the key or value, because earlier releases store and send it. If nothing that is stored or sent has changed"
+	}
+
 	for _, line := range lost {
 		line = kind + ": " + line
 		if _, meant := c.found[line]; meant {
 			c.found[line] = true
 			continue
 		}
-		t.Errorf("incompatible change since release %s:\n%s\n    Keep it working: leave an old name as an alias, and put a new method in a new interface. "+
-			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/test/compat/%s (docs/contributor/compatibility-check.md).", filepath.Base(release), line, correctionsFile)
+
+		t.Errorf("incompatible change since the baseline %s:\n%s\n    %s, add the line above with its reason to "+
+			"daemons/internal/test/compat/%s (docs/contributor/compatibility-check.md).", filepath.Base(release), line, advice, correctionsFile)
 	}
 }
 

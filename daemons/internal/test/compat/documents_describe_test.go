@@ -6,29 +6,14 @@ import (
 	"go/constant"
 	"go/types"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// withStoredWords lists the directories that store or send plain strings, such as the kinds of facts, the markers in columns
-// and the names of files. No type tells these from other strings, so every constant that matches storedWord is pinned.
-var withStoredWords = []string{
-	"arq", "daemons/agent", "daemons/internal/cmd/agent", "daemons/internal/cyborgrpc", "daemons/internal/drivers",
-	"daemons/internal/fleet/erasure", "daemons/internal/hardware", "daemons/internal/hostrecord", "daemons/internal/store",
-	"internal/drivestate", "internal/erasepolicy", "internal/placeholder", "internal/recordingfile", "internal/roster", "nvme/pool",
-}
-
-// storedWord matches a name of one or two words, but not a message or an SQL statement.
-var storedWord = regexp.MustCompile(`^[\w.:@/-]+( [a-z-]*)?$`)
-
-// storedFile matches the name of a document's file, which is pinned in any package.
-var storedFile = regexp.MustCompile(`^\S+\.jsonl?$`)
-
 // describeDocuments returns the keys of every type that has a JSON tag, is passed to encoding/json, or is part of such a type.
-// It adds the constants of those types, and the stored words.
+// It adds the keys of map literals, and the stored constants.
 func describeDocuments(packages []checkedPackage) declarations {
-	w := documentWalk{found: declarations{}, isEncoded: map[string]bool{}}
+	w := documentWalk{found: declarations{}, forms: map[string]string{}}
 
 	for _, p := range packages {
 		for _, file := range p.files {
@@ -36,7 +21,6 @@ func describeDocuments(packages []checkedPackage) declarations {
 		}
 	}
 
-	delete(w.isEncoded, "daemons/internal/remedy.Condition") // these sentences are only printed, and may be reworded
 	for _, p := range packages {
 		w.addConstants(p)
 	}
@@ -50,8 +34,8 @@ func describeDocuments(packages []checkedPackage) declarations {
 }
 
 type documentWalk struct {
-	found     declarations
-	isEncoded map[string]bool // by the name of a type
+	found declarations
+	forms map[string]string // the form in JSON of each encoded type, by its name
 }
 
 // addFile finds the documents in a file. The keys of an unnamed or local type belong to the declaration that contains it.
@@ -82,6 +66,8 @@ func (w documentWalk) addDeclaration(p checkedPackage, owner string, declaration
 				w.addValue(owner, "", p.info.TypeOf(node))
 				return false
 			}
+		case *ast.CompositeLit:
+			w.addMapLiteral(p, owner, node)
 		case *ast.CallExpr:
 			if value := findEncodedArgument(p.info, node); value != nil {
 				w.addValue(owner, "", p.info.TypeOf(value))
@@ -90,6 +76,19 @@ func (w documentWalk) addDeclaration(p checkedPackage, owner string, declaration
 
 		return true
 	})
+}
+
+// addMapLiteral adds the constant keys of a map[string]any, such as the arguments of an exception.
+func (w documentWalk) addMapLiteral(p checkedPackage, owner string, literal *ast.CompositeLit) {
+	if p.info.TypeOf(literal).String() != "map[string]any" {
+		return
+	}
+
+	for _, element := range literal.Elts {
+		if key := p.info.Types[element.(*ast.KeyValueExpr).Key].Value; key != nil {
+			w.found[owner] = append(w.found[owner], constant.StringVal(key)+" (any)")
+		}
+	}
 }
 
 func hasJSONTag(field *ast.Field) bool {
@@ -152,6 +151,10 @@ func (w documentWalk) addNamed(owner, prefix string, value *types.Named) (form s
 		return name
 	}
 
+	for argument := range value.TypeArgs().Types() {
+		w.addValue(owner, prefix, argument)
+	}
+
 	if hasOwnEncoding(value) { // the source of its methods shows its keys
 		return "custom"
 	}
@@ -163,13 +166,12 @@ func (w documentWalk) addNamed(owner, prefix string, value *types.Named) (form s
 		owner, prefix = name, ""
 	}
 
-	_, isStruct := value.Underlying().(*types.Struct)
-	if isStruct && w.isEncoded[name] {
-		return "object"
+	if w.forms[name] == "" {
+		w.forms[name] = "object" // ends the recursion of a type that contains itself
+		w.forms[name] = w.addValue(owner, prefix, value.Origin().Underlying())
 	}
 
-	w.isEncoded[name] = true
-	return w.addValue(owner, prefix, value.Origin().Underlying())
+	return w.forms[name]
 }
 
 func hasOwnEncoding(value *types.Named) bool {
@@ -216,30 +218,6 @@ func findEmbeddedStruct(field *types.Var) *types.Struct {
 
 	embedded, _ := value.Underlying().(*types.Struct)
 	return embedded
-}
-
-func (w documentWalk) addConstants(p checkedPackage) {
-	stored := storedFile
-	if isWithin(p.Path(), withStoredWords) {
-		stored = storedWord
-	}
-
-	for _, name := range p.Scope().Names() {
-		declared, ok := p.Scope().Lookup(name).(*types.Const)
-		if !ok {
-			continue
-		}
-
-		value := declared.Val()
-		isStoredWord := value.Kind() == constant.String && stored.MatchString(constant.StringVal(value))
-
-		named, isNamed := types.Unalias(declared.Type()).(*types.Named)
-		hasEncodedType := isNamed && w.isEncoded[qualify(named.Obj().Pkg(), named.Obj().Name())]
-
-		if isStoredWord || hasEncodedType {
-			w.found[qualify(p.Package, name)] = []string{value.ExactString()}
-		}
-	}
 }
 
 // qualify returns a name such as nvme/pool.Record.

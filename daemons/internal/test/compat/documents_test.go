@@ -30,6 +30,12 @@ func checkDocuments(t *testing.T, known *corrections) {
 		return
 	}
 
+	for _, name := range otherStoredConstants {
+		if now[name] == nil {
+			t.Errorf("otherStoredConstants lists %s, which does not exist", name)
+		}
+	}
+
 	for _, release := range releases(t, documentsFile) {
 		var released declarations
 		decodeFile(t, filepath.Join(release, documentsFile), &released)
@@ -79,6 +85,7 @@ const sampleDocuments = `package hardware
 import "encoding/json"
 
 const factCensus = "census"
+const disownedIDs = "of a replaced device"
 const advice = "restart the agent"
 
 type level int
@@ -90,13 +97,20 @@ const (
 
 type place struct{ Slot string }
 
+type tree map[string]tree
+
+type box[T any] struct{ Content T }
+
+var arguments = map[string]any{"term": 1}
+
 type Base struct{ Boot string }
 
 type record struct {
 	Base
 	IsDisputed bool 'json:"disputed,omitempty"'
 	Level level 'json:"level"'
-	Places []*place 'json:"places"'
+	Places []*box[place] 'json:"places"'
+	Tree tree 'json:"tree"'
 	Retry struct{ Count int } 'json:"retry"'
 	Cache string 'json:"-"'
 	private string
@@ -143,6 +157,8 @@ func TestOnlyAChangeOfWhatIsStoredLosesADocument(t *testing.T) {
 		{"a renamed field of an unnamed type", []string{"Count", "Tries"}, "record: retry.Count"},
 		{"a type that is no longer embedded", []string{"\tBase\n", "\tBase Base\n"}, "record: Boot"},
 		{"a renamed key of a reader", []string{"Serial string", "Number string"}, "readSerial: Serial"},
+		{"a renamed key of a map", []string{`"term"`, `"token"`}, "arguments: term"},
+		{"a changed constant that is listed", []string{"a replaced", "a former"}, "disownedIDs"},
 		{"a changed constant", []string{`"census"`, `"count"`}, `factCensus: "census"`},
 		{"a renumbered constant", []string{"\thigh", "\tmedium\n\thigh"}, "high: 1"},
 	} {
