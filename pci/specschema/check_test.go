@@ -60,6 +60,25 @@ func TestCheck(t *testing.T) {
 		`{"managed":"no"}`:             {{Pointer: "/managed", Keyword: "enum"}},
 		`{"managed":null}`:             {{Pointer: "/managed", Keyword: "enum"}},
 		`{"managed":1}`:                {{Pointer: "/managed", Keyword: "enum"}},
+
+		`{"resource_class":"a","traits":"b","vgpu_type":1,"set":"card","set_size":2,"cleanup_timeout":1}`:              nil,
+		`{"traits":[],"vgpu_type":"1","set":"label:a_.-1","set_size":256,"cleanup_command":[],"cleanup_timeout":3600}`: nil,
+
+		`{"resource_class":1}`:            {{Pointer: "/resource_class", Keyword: "type"}},
+		`{"traits":1}`:                    {{Pointer: "/traits", Keyword: "type"}},
+		`{"vgpu_type":true}`:              {{Pointer: "/vgpu_type", Keyword: "type"}},
+		`{"set":1,"set_size":2}`:          {{Pointer: "/set", Keyword: "type"}},
+		`{"set":"rack","set_size":2}`:     {{Pointer: "/set", Keyword: "pattern"}},
+		`{"set":"numa","set_size":"2"}`:   {{Pointer: "/set_size", Keyword: "type"}},
+		`{"set":"host","set_size":1}`:     {{Pointer: "/set_size", Keyword: "minimum"}},
+		`{"set":"switch","set_size":257}`: {{Pointer: "/set_size", Keyword: "maximum"}},
+		`{"set":"card"}`:                  {{Pointer: "", Keyword: "dependentRequired"}},
+		`{"set_size":2}`:                  {{Pointer: "", Keyword: "dependentRequired"}},
+		`{"cleanup_command":"a"}`:         {{Pointer: "/cleanup_command", Keyword: "type"}},
+		`{"cleanup_timeout":"1"}`:         {{Pointer: "/cleanup_timeout", Keyword: "type"}},
+		`{"cleanup_timeout":0}`:           {{Pointer: "/cleanup_timeout", Keyword: "minimum"}},
+		`{"cleanup_timeout":3601}`:        {{Pointer: "/cleanup_timeout", Keyword: "maximum"}},
+
 		`{"managed":"True","vendor_id":"","x":0,"address":".","devname":"e"}`: {
 			{Pointer: "", Keyword: "additionalProperties"},
 			{Pointer: "", Keyword: "not"},

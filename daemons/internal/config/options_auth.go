@@ -63,8 +63,6 @@ func adapterOptions(name, serviceType string) []Option {
 	}...))
 }
 
-// authTokenOptions declares the API's token validation options. The agent and conductor read them only if an
-// auth_section refers to this section.
 func glanceOptions() []Option {
 	return group("glance", []Option{
 		{Name: "cafile", Deprecated: []Name{{Group: "ssl", Option: "ca_file"}}, Help: "CA bundle"},
@@ -93,6 +91,8 @@ func glanceOptions() []Option {
 	})
 }
 
+// authTokenOptions declares the API's token validation options. The agent and conductor read them only if an
+// auth_section refers to this section.
 func authTokenOptions() []Option {
 	return group("keystone_authtoken", append(markCritical(pluginOptions()), []Option{
 		{Name: "auth_section", Decides: true, Help: "take auth options from another section"},

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Store lists the database operations that serve RPC calls and API requests.
+// Store lists the database operations that serve RPC calls and API requests, except for those of the host facts.
 type Store interface {
 	conductor.Store
 	api.Store

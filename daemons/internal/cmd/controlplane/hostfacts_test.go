@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -55,5 +56,28 @@ func TestMalformedHostFactIsAnInvalidArgument(t *testing.T) {
 	err := facts.SaveHostFact(t.Context(), "compute-1", cyborg.FactTopology, `[{"functions": ["x"]}]`)
 	if !errors.As(err, new(*cyborg.InvalidArgumentError)) {
 		t.Errorf("SaveHostFact() = %v, want an invalid argument", err)
+	}
+}
+
+func TestHostFactsTravelAsJSON(t *testing.T) {
+	t.Parallel()
+
+	stored := map[string][]cyborg.HandleStatus{}
+	save := func(_ context.Context, host string, handles []cyborg.HandleStatus) error {
+		stored[host] = handles
+		return nil
+	}
+	read := func(_ context.Context, host string) ([]cyborg.HandleStatus, error) { return stored[host], nil }
+
+	table := hostFacts{cyborg.FactHandles: {save: decodeFor(save), read: answerFromStore(read)}}
+	facts := cyborg.Local(agentCalls{hostFacts: table}).HostFact
+
+	if err := facts.Save(t.Context(), "compute-1", cyborg.FactHandles, `[{"handle_uuid": "h1", "held": true}]`); err != nil {
+		t.Fatal(err)
+	}
+
+	got, err := facts.Handles(t.Context(), "compute-1")
+	if want := []cyborg.HandleStatus{{Handle: "h1", Held: true}}; !slices.Equal(got, want) {
+		t.Errorf("Handles() = %+v, %v, want %+v", got, err, want)
 	}
 }
