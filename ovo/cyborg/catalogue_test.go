@@ -47,7 +47,7 @@ func TestFingerprints(t *testing.T) {
 const sharedClassAdvice = `The classes of Cyborg 17 follow upstream, and importers use their Go types with NewRelease17.
 Undo the change, and put the new fact into a host fact or a new class.
 Do not edit release17.json or Release17Versions, and do not give Release17 a copy of the type.
-See docs/library/indirection.md#change-one-of-cyborgs-classes.`
+If upstream has changed the class, see docs/library/indirection.md#change-one-of-cyborgs-classes.`
 
 // requireUnchangedRelease17 returns the catalogue of Cyborg 17. If one of its classes has changed, it ends the test before
 // ovotest can advise a new version or fingerprint.
@@ -63,24 +63,32 @@ func requireUnchangedRelease17(t *testing.T) *ovo.Registry {
 		t.Fatalf("a class of Cyborg 17 has changed (-Python +Go):\n%s%s", diff, sharedClassAdvice)
 	}
 
+	requireSharedTypes(t, "NewRelease17", r)
+	requireSharedTypes(t, "NewRegistry", registry(t))
+
 	return r
 }
 
-// Importers pass these Go types to both catalogues. No check of exported names notices if one of them refuses a type.
-func TestBothCataloguesAcceptTheSharedTypes(t *testing.T) {
-	t.Parallel()
+// requireSharedTypes checks that a catalogue accepts the Go types that importers pass to both. The check of exported names
+// would not notice a refusal.
+func requireSharedTypes(t *testing.T, catalogue string, r *ovo.Registry) {
+	t.Helper()
 
-	shared := []ovo.Object{
-		&cyborg.AttachHandle{}, &cyborg.Attribute{}, &cyborg.ControlpathID{}, &cyborg.Deployable{}, &cyborg.Device{},
-		&cyborg.DeviceProfile{}, &cyborg.DriverAttachHandle{}, &cyborg.DriverAttribute{}, &cyborg.DriverControlPathID{},
-		&cyborg.DriverDeployable{}, &cyborg.DriverDevice{},
-	}
-
-	for catalogue, r := range map[string]*ovo.Registry{"release17": requireUnchangedRelease17(t), "current": registry(t)} {
-		for _, o := range shared {
-			if _, err := r.Append(nil, o); err != nil {
-				t.Errorf("the catalogue %s refuses %T: %v\n%s", catalogue, o, err, sharedClassAdvice)
-			}
+	for _, o := range []ovo.Object{
+		&cyborg.AttachHandle{},
+		&cyborg.Attribute{},
+		&cyborg.ControlpathID{},
+		&cyborg.Deployable{},
+		&cyborg.Device{},
+		&cyborg.DeviceProfile{},
+		&cyborg.DriverAttachHandle{},
+		&cyborg.DriverAttribute{},
+		&cyborg.DriverControlPathID{},
+		&cyborg.DriverDeployable{},
+		&cyborg.DriverDevice{},
+	} {
+		if _, err := r.Append(nil, o); err != nil {
+			t.Fatalf("the registry of %s refuses %T: %v\n%s", catalogue, o, err, sharedClassAdvice)
 		}
 	}
 }

@@ -18,15 +18,18 @@ func TestEveryRuleKeyIsRecordedAndHasAHint(t *testing.T) {
 
 	for _, section := range []string{"mdev", "nvme", "pci"} {
 		for _, key := range listAcceptedKeys(t, section) {
-			isRecorded := plainKey.MatchString(key) && filterValue(key, json.RawMessage("1"), newPseudonyms()) != quote(removed)
-			if !isRecorded {
-				t.Errorf("a recording loses the key %s of [%s] rules; allow it in filterValue and plainKey in hostrecord/rules.go", key, section)
+			if !plainKey.MatchString(key) {
+				t.Errorf("a recording loses the key %s of [%s] rules; extend plainKey in daemons/internal/hostrecord", key, section)
+			}
+
+			if filterValue(key, json.RawMessage("1"), newPseudonyms()) == quote(removed) {
+				t.Errorf("a recording loses the value of %s in [%s] rules; add it to filterValue in daemons/internal/hostrecord", key, section)
 			}
 
 			misplaced := parseConfig(t, fmt.Sprintf("[%s]\n%s = 1\n", section, key))
 			hint := strings.Join(misplaced.Ignored(), "\n")
 			if !strings.Contains(hint, quote(key)+": ") {
-				t.Errorf("the key %s of [%s] rules gets no hint outside a rule; add it to listRuleKeys in config/check_rulekeys.go", key, section)
+				t.Errorf("the key %s of [%s] rules gets no hint outside a rule; add it to listRuleKeys in daemons/internal/config", key, section)
 			}
 		}
 	}
