@@ -90,7 +90,7 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 
 	advice := "Keep it working: leave an old name as an alias, and put a new method in a new interface. If the old behaviour was wrong"
 	if kind == "documents" {
-		advice = "Restore the key or value, because earlier releases store and send it. If nothing that is stored or sent has changed"
+		advice = "Restore the key or value, because that baseline's code stores or sends it. If nothing that is stored or sent has changed"
 	}
 
 	for _, line := range lost {

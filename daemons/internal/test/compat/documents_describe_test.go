@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"cmp"
+	"fmt"
 	"go/ast"
 	"go/constant"
 	"go/types"
@@ -85,9 +86,18 @@ func (w documentWalk) addMapLiteral(p checkedPackage, owner string, literal *ast
 	}
 
 	for _, element := range literal.Elts {
-		if key := p.info.Types[element.(*ast.KeyValueExpr).Key].Value; key != nil {
-			w.found[owner] = append(w.found[owner], constant.StringVal(key)+" (any)")
+		key := p.info.Types[element.(*ast.KeyValueExpr).Key].Value
+		if key == nil {
+			continue
 		}
+
+		// A repeated key is numbered, so that one literal cannot hide its loss from another.
+		entry := constant.StringVal(key) + " (any)"
+		for n := 2; slices.Contains(w.found[owner], entry); n++ {
+			entry = fmt.Sprintf("%s (any, use %d)", constant.StringVal(key), n)
+		}
+
+		w.found[owner] = append(w.found[owner], entry)
 	}
 }
 

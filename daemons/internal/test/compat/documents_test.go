@@ -32,7 +32,7 @@ func checkDocuments(t *testing.T, known *corrections) {
 
 	for _, name := range otherStoredConstants {
 		if now[name] == nil {
-			t.Errorf("otherStoredConstants lists %s, which does not exist", name)
+			t.Errorf("otherStoredConstants lists %s, which does not exist; update the list", name)
 		}
 	}
 
@@ -101,7 +101,7 @@ type tree map[string]tree
 
 type box[T any] struct{ Content T }
 
-var arguments = map[string]any{"term": 1}
+var arguments = []map[string]any{{"term": 1}, {"term": 2}}
 
 type Base struct{ Boot string }
 
@@ -157,7 +157,7 @@ func TestOnlyAChangeOfWhatIsStoredLosesADocument(t *testing.T) {
 		{"a renamed field of an unnamed type", []string{"Count", "Tries"}, "record: retry.Count"},
 		{"a type that is no longer embedded", []string{"\tBase\n", "\tBase Base\n"}, "record: Boot"},
 		{"a renamed key of a reader", []string{"Serial string", "Number string"}, "readSerial: Serial"},
-		{"a renamed key of a map", []string{`"term"`, `"token"`}, "arguments: term"},
+		{"a renamed key in one of two maps", []string{`"term": 1`, `"token": 1`}, "arguments: term"},
 		{"a changed constant that is listed", []string{"a replaced", "a former"}, "disownedIDs"},
 		{"a changed constant", []string{`"census"`, `"count"`}, `factCensus: "census"`},
 		{"a renumbered constant", []string{"\thigh", "\tmedium\n\thigh"}, "high: 1"},
