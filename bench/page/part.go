@@ -125,7 +125,7 @@ func (p *part) link() string {
 	return fmt.Sprintf("[%s](#%s)", p.name, strings.ReplaceAll(words, " ", "-"))
 }
 
-// machineName returns the number and model of the processors, as in "2 cores of AMD EPYC".
+// machineName returns the number of cores and the processor's model, as in "2 cores of AMD EPYC".
 func (p *part) machineName() string {
 	processors, _, _ := strings.Cut(p.machine, ",")
 	return strings.NewReplacer(" × ", " cores of ", "(R)", "", "(TM)", "", " Processor", "").Replace(processors)

@@ -108,7 +108,7 @@ func (r Record) Link() Link {
 	return newLink(r.Previous, r.PreviousLine)
 }
 
-// resultRestart is the result of a record that is no erase; see [Record.LostLine].
+// resultRestart is the result of a record that is not an erase; see [Record.LostLine].
 const resultRestart = "restart"
 
 // sealRestart returns the restart that takes the place of the record's predecessor. Earlier releases read it as a failed

@@ -179,7 +179,7 @@ def remotable_classes():
         def missing(self):
             raise AssertionError('ran locally')
 
-    def make_list(name, member, methods, rows):
+    def make_list(name, member, methods, rows, version='1.0'):
         def lookup(method):
             def get(cls, context, hostname):
                 result = cls(context=context, objects=rows(hostname))
@@ -187,7 +187,7 @@ def remotable_classes():
                 return result
             get.__name__ = method
             return classmethod(base.remotable(get))
-        namespace = {'VERSION': '1.0', 'fields': {'objects': fields.ListOfObjectsField(member)}}
+        namespace = {'VERSION': version, 'fields': {'objects': fields.ListOfObjectsField(member)}}
         Registry.register(type(name, (base.ObjectListBase, CyborgObject), dict(namespace, **{m: lookup(m) for m in methods})))
 
     def stored(cls, **values):
