@@ -31,9 +31,9 @@ var withoutDocuments = []string{
 
 // listedPackage is a package as go list prints it.
 type listedPackage struct {
-	ImportPath, Dir string
-	Export          string // the file with its compiled types
-	GoFiles         []string
+	Name, ImportPath, Dir string
+	Export                string // the file with its compiled types
+	GoFiles               []string
 }
 
 // checkedPackage is the source of a package with its types, including the unexported ones.

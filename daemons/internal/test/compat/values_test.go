@@ -174,10 +174,7 @@ func generateTypeTable(t *testing.T) string {
 	var imports, table strings.Builder
 	packages := json.NewDecoder(bytes.NewReader(runGo(t, "list", "-json=Name,ImportPath,Dir,GoFiles", "./...")))
 	for n := 0; packages.More(); n++ {
-		var p struct {
-			Name, ImportPath, Dir string
-			GoFiles               []string
-		}
+		var p listedPackage
 		testutil.Must(t, packages.Decode(&p))
 
 		path := strings.TrimPrefix(p.ImportPath, module+"/")
