@@ -49,7 +49,7 @@ func (p *Plane) listHostFacts() hostFacts {
 	}
 }
 
-// saveCensus lets the first census under a host's new name reach the devices of its former one.
+// saveCensus stores a census. If the host has been renamed, it first moves the devices from the former name.
 func (p *Plane) saveCensus(ctx context.Context, host, value string) error {
 	if err := p.Manager.FollowHostRename(ctx, host); err != nil {
 		return err

@@ -34,6 +34,7 @@ func describeDocuments(packages []checkedPackage) declarations {
 	return w.found
 }
 
+// documentWalk collects the keys and constants. In its methods, owner is the declaration under which a key is listed.
 type documentWalk struct {
 	found declarations
 	forms map[string]string // the form in JSON of each encoded type, by its name
@@ -91,7 +92,7 @@ func (w documentWalk) addMapLiteral(p checkedPackage, owner string, literal *ast
 			continue
 		}
 
-		// A repeated key is numbered, so that one literal cannot hide its loss from another.
+		// A repeated key is numbered, so that its loss is noticed even if another literal still has it.
 		entry := constant.StringVal(key) + " (any)"
 		for n := 2; slices.Contains(w.found[owner], entry); n++ {
 			entry = fmt.Sprintf("%s (any, use %d)", constant.StringVal(key), n)
@@ -150,9 +151,10 @@ func (w documentWalk) addValue(owner, prefix string, value types.Type) (form str
 	return "any"
 }
 
+// addNamed is addValue for a named type. A package-level type is the owner of its keys, so that they are listed only once.
 func (w documentWalk) addNamed(owner, prefix string, value *types.Named) (form string) {
 	declared := value.Obj()
-	if declared.Pkg() == nil { // the type error
+	if declared.Pkg() == nil { // a predeclared type, such as error
 		return "any"
 	}
 
