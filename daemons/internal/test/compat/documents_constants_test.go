@@ -8,7 +8,7 @@ import (
 )
 
 // withStoredWords lists the directories that store or send plain strings, such as the kinds of facts, the markers in columns
-// and the names of files. No type tells these from other strings, so every constant that matches storedWord is pinned.
+// and the names of files. No type tells these from other strings, so every package-level constant that matches storedWord is pinned.
 var withStoredWords = []string{
 	"arq", "daemons/agent", "daemons/internal/cmd/agent", "daemons/internal/cyborgrpc", "daemons/internal/drivers",
 	"daemons/internal/fleet/erasure", "daemons/internal/hardware", "daemons/internal/hostrecord", "daemons/internal/store",
@@ -69,9 +69,10 @@ func (w documentWalk) isStored(c *types.Const) bool {
 		return true
 	case c.Val().Kind() != constant.String:
 		return false
-	case isWithin(c.Pkg().Path(), withStoredWords):
-		return storedWord.MatchString(constant.StringVal(c.Val()))
 	}
 
-	return storedFile.MatchString(constant.StringVal(c.Val()))
+	text := constant.StringVal(c.Val())
+	isStoredWord := isWithin(c.Pkg().Path(), withStoredWords) && storedWord.MatchString(text)
+
+	return isStoredWord || storedFile.MatchString(text)
 }

@@ -14,7 +14,7 @@ import (
 // describeDocuments returns the keys of every type that has a JSON tag, is passed to encoding/json, or is part of such a type.
 // It adds the keys of map literals, and the stored constants.
 func describeDocuments(packages []checkedPackage) declarations {
-	w := documentWalk{found: declarations{}, forms: map[string]string{}}
+	w := documentWalk{found: declarations{}, forms: map[string]string{}, visiting: map[ownedStruct]bool{}}
 
 	for _, p := range packages {
 		for _, file := range p.files {
@@ -36,8 +36,15 @@ func describeDocuments(packages []checkedPackage) declarations {
 
 // documentWalk collects the keys and constants. In its methods, owner is the declaration under which a key is listed.
 type documentWalk struct {
-	found declarations
-	forms map[string]string // the form in JSON of each encoded type, by its name
+	found    declarations
+	forms    map[string]string    // the form in JSON of each encoded type, by its name
+	visiting map[ownedStruct]bool // ends the recursion of a struct that embeds itself
+}
+
+// ownedStruct is a struct whose keys are listed under owner. An embedded struct has several owners.
+type ownedStruct struct {
+	owner  string
+	fields *types.Struct
 }
 
 // addFile finds the documents in a file. The keys of an unnamed or local type belong to the declaration that contains it.
@@ -194,6 +201,14 @@ func hasOwnEncoding(value *types.Named) bool {
 // addFields adds an entry such as "disputed,omitempty (bool)" for each key. The options are part of it, because some
 // documents are hashed.
 func (w documentWalk) addFields(owner, prefix string, fields *types.Struct) {
+	visit := ownedStruct{owner: owner, fields: fields}
+	if w.visiting[visit] {
+		return
+	}
+
+	w.visiting[visit] = true
+	defer delete(w.visiting, visit)
+
 	for i := range fields.NumFields() {
 		field := fields.Field(i)
 		tag := reflect.StructTag(fields.Tag(i)).Get("json")

@@ -86,6 +86,7 @@ import "encoding/json"
 
 const factCensus = "census"
 const disownedIDs = "of a replaced device"
+const recordFile = "%s.json"
 const advice = "restart the agent"
 
 type level int
@@ -98,6 +99,12 @@ const (
 type place struct{ Slot string }
 
 type tree map[string]tree
+
+type chain struct {
+	*chain
+	Next *struct{ chain }
+	Digest string 'json:"digest"'
+}
 
 type box[T any] struct{ Content T }
 
@@ -156,10 +163,12 @@ func TestOnlyAChangeOfWhatIsStoredLosesADocument(t *testing.T) {
 		{"a renamed field without a tag", []string{"Slot", "Bay"}, "place: Slot"},
 		{"a renamed field of an unnamed type", []string{"Count", "Tries"}, "record: retry.Count"},
 		{"a type that is no longer embedded", []string{"\tBase\n", "\tBase Base\n"}, "record: Boot"},
+		{"a renamed key of a type that embeds itself", []string{`"digest"`, `"hash"`}, "chain: digest"},
 		{"a renamed key of a reader", []string{"Serial string", "Number string"}, "readSerial: Serial"},
 		{"a renamed key in one of two maps", []string{`"term": 1`, `"token": 1`}, "arguments: term"},
 		{"a changed constant that is listed", []string{"a replaced", "a former"}, "disownedIDs"},
 		{"a changed constant", []string{`"census"`, `"count"`}, `factCensus: "census"`},
+		{"a changed pattern of a file name", []string{"%s.json", "drive-%s.json"}, "recordFile"},
 		{"a renumbered constant", []string{"\thigh", "\tmedium\n\thigh"}, "high: 1"},
 	} {
 		changed := strings.NewReplacer(c.replacements...).Replace(sampleDocuments)
