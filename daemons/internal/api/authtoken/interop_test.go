@@ -68,8 +68,7 @@ func TestInteropCallers(t *testing.T) {
 	brief := p.freeAddress()
 	p.serve("short", brief)
 	tokens["ended"], tokens["ended nova"] = p.token(brief, "alice", project(demo)), p.token(brief, "nova", project(service))
-	ended := time.NewTimer(2 * time.Second)
-	<-ended.C
+	time.Sleep(2 * time.Second) // until both tokens have expired
 
 	section := "auth_type = password\nauth_url = " + p.url + "\nusername = cyborg\npassword = " + peerPassword + "\nuser_domain_name = Default\n" +
 		"project_name = service\nproject_domain_name = Default\nservice_type = accelerator\n"
