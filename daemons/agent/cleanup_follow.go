@@ -15,7 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// followCleanedDevices does nothing unless the agent runs a [Cleaner] and has read the stored devices.
+// followCleanedDevices moves the owner records of the devices whose addresses have changed.
+// It does nothing unless the agent runs a [Cleaner] and has read the stored devices.
 func (a *Agent) followCleanedDevices(have *reconcile.Inventory) error {
 	store := a.cleanups.findStore()
 	if store == nil || have == nil || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
